@@ -1,11 +1,14 @@
-/** The output of `--help`. */
+/** The output of `--help`. It is loaded on demand. */
 import { unitOf } from "../options/describe.ts";
 import { docOf, groups, isRequired, type Option } from "../options/option.ts";
 import { optionRows } from "../options/schema.ts";
 import { wrap } from "../options/wrap.ts";
 import { describeCommonFlags, describeFlags } from "./flags.ts";
+import { type Described, describePurpose, flagsOf } from "./shared/arguments.ts";
 import { type CommandName, commands } from "./shared/command.ts";
-import { formatHelp } from "./shared/getopt.ts";
+import { describeFlagRows, type HelpEntry } from "./shared/getopt.ts";
+
+const HELP_WIDTH = 100;
 
 /** The output of `--help` after the version: it fits a terminal of 80 columns and 24 lines. */
 export function describeBriefly(): string {
@@ -34,7 +37,7 @@ export function describeBriefly(): string {
 }
 
 /** The output of `--help options` after the version. */
-export function describeUsage(width = 100): string {
+export function describeUsage(width = HELP_WIDTH): string {
   return [
     shortUsage(),
     "",
@@ -76,4 +79,26 @@ function describeValue(option: Option<unknown>): string {
   const { default: value, shape, type } = option;
   const use = isRequired(option) ? "; required" : value === undefined ? "" : `; default ${value}${unitOf(option)}`;
   return `${shape === "list" ? "list of " : ""}${type.expected}${use}`;
+}
+
+/** The text of `dynomite NAME --help`. */
+export function describeCommand(name: CommandName, command: Described): string {
+  const { usage } = commands.find((command) => command.name === name)!;
+  return [
+    `Usage: dynomite ${name} ${usage}`,
+    "",
+    ...wrap(describePurpose(name, command), HELP_WIDTH),
+    "",
+    "Options:",
+    ...formatHelp(describeFlagRows(flagsOf(command)), HELP_WIDTH),
+  ].join("\n");
+}
+
+/** The entries in two columns, wrapped at `width`. */
+function formatHelp(entries: readonly HelpEntry[], width: number): string[] {
+  const usageWidth = Math.max(...entries.map(({ usage }) => usage.length));
+  const indent = " ".repeat(usageWidth + 5);
+  return entries.map(({ usage, doc }) =>
+    `  ${usage.padEnd(usageWidth)} : ${wrap(doc, width - indent.length).join(`\n${indent}`)}`
+  );
 }

@@ -1,5 +1,5 @@
 /** The configuration files of a planned cluster, as text. */
-import { describeSample, type Sample } from "../options/describe.ts";
+import { describeSample, type Sample } from "../options/sample.ts";
 import { parseConf } from "../options/parse.ts";
 import { seedAddress } from "../options/value_types.ts";
 import type { PlannedNode } from "./plan.ts";

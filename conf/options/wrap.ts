@@ -1,14 +1,9 @@
-/** Splits `text` at spaces into lines of at most `width` characters. */
+import wrapAnsi from "wrap-ansi";
+
+/**
+ * Splits `text` at spaces into lines of at most `width` columns. The library takes 40 ms to load, so a node and a health
+ * check must not import this file.
+ */
 export function wrap(text: string, width: number): string[] {
-  const lines: string[] = [];
-  let line = "";
-  for (const word of text.split(" ")) {
-    if (line !== "" && line.length + 1 + word.length > width) {
-      lines.push(line);
-      line = word;
-    } else {
-      line = line === "" ? word : `${line} ${word}`;
-    }
-  }
-  return [...lines, line];
+  return wrapAnsi(text, width).split("\n");
 }

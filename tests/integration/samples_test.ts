@@ -2,7 +2,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { writeCluster } from "../../conf/cluster/write.ts";
 import { demoRequest, findPort, isFree, portsOf } from "../../conf/tools/demo/ports.ts";
-import { describeSample } from "../../conf/options/describe.ts";
+import { describeSample } from "../../conf/options/sample.ts";
 import { parseFlags } from "../../conf/cli/flags.ts";
 import { samples } from "../../conf/tools/docs/samples.ts";
 import { freePort, freePorts, Program, runProgram, until } from "../support/program.ts";

@@ -1,9 +1,7 @@
 /** The program without a command: parses the flags, reads the configuration, starts a node, and stops it on a signal. */
 import type { DatacenterLayout } from "../../cluster/layout.ts";
 import { ClusterError } from "../../cluster/plan.ts";
-import { readHosts, writeCluster } from "../../cluster/write.ts";
 import { ConfError } from "../../options/conf_error.ts";
-import { describeBriefly, describeUsage, shortUsage } from "../help.ts";
 import { FlagError, type Flags, parseFlags } from "../flags.ts";
 import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "../../options/load.ts";
 import {
@@ -87,6 +85,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     printError(error.message);
+    const { shortUsage } = await import("../help.ts");
     console.error(`${shortUsage()}\nTry 'dynomite --help'.`);
     return 1;
   }
@@ -97,6 +96,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
     return await worker.run();
   }
   if (flags.help || flags.version || flags.describeStats) {
+    const { describeBriefly, describeUsage } = await import("../help.ts");
     const commit = programCommit();
     console.log(`This is dynomite-${version}${commit ? ` (commit ${commit})` : ""}`);
     if (flags.help) console.log(`\n${flags.helpOptions ? describeUsage() : describeBriefly()}`);
@@ -124,6 +124,7 @@ export async function runProgram(args: readonly string[]): Promise<number> {
 }
 
 async function generateCluster(flags: Flags, datacenters: readonly DatacenterLayout[]): Promise<number> {
+  const { readHosts, writeCluster } = await import("../../cluster/write.ts");
   const { outputDir = ".", tokensPerNode, settings, tls: hasTls, redisCluster } = flags;
   try {
     const request = { datacenters, hosts: await readHosts(flags.hosts), tokensPerNode, settings, hasTls, redisCluster };

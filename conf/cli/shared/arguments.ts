@@ -1,5 +1,5 @@
 /** The arguments that all commands share: the node to query, by address or by its configuration file, and its token. */
-import { describeFlagRows, FlagError, type FlagRow, formatHelp, readArguments, textArgument } from "./getopt.ts";
+import { FlagError, type FlagRow, readArguments, textArgument } from "./getopt.ts";
 import { loadProgramConf, recallForCommand } from "../../options/load.ts";
 import { nodeFileOf } from "../../options/node_file.ts";
 import type { Conf } from "../../options/schema.ts";
@@ -8,7 +8,6 @@ import { describeReadError } from "../../../core/system/read_error.ts";
 import { lacksIpv6 } from "../../../core/net/deno_transport.ts";
 import { reachableHost } from "../../../core/system/transport.ts";
 import { integer, Problem, tcpAddress } from "../../options/value_types.ts";
-import { wrap } from "../../options/wrap.ts";
 import { AdminClient, type TcpAddress } from "./admin_client.ts";
 import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
 import { secretsOf } from "../../../core/contracts/secrets.ts";
@@ -32,7 +31,6 @@ export interface CommonArguments {
 export const tokenVariable = "DYNOMITE_ADMIN_TOKEN";
 
 const DEFAULT_TIMEOUT_MS = 2_000;
-const HELP_WIDTH = 100;
 
 const helpFlag: FlagRow = { short: "h", long: "help", doc: "show this help" };
 /** The flags of every command that queries a node. */
@@ -68,11 +66,11 @@ export const commonFlags: readonly FlagRow[] = [
   },
 ];
 
-type Described =
+export type Described =
   & Pick<Command | LocalCommand, "isLocal" | "flags" | "details">
   & Pick<Command, "operands" | "subcommands" | "insteadOfOperands" | "operandsWith">;
 
-function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
+export function flagsOf({ flags, isLocal }: Described): readonly FlagRow[] {
   return [...flags, ...isLocal ? [helpFlag] : commonFlags];
 }
 
@@ -181,17 +179,4 @@ function environmentToken(): string | undefined {
 export function describePurpose(name: CommandName, { details }: Described): string {
   const { doc } = commands.find((command) => command.name === name)!;
   return `${doc[0]!.toUpperCase()}${doc.slice(1)}.${details === undefined ? "" : ` ${details}`}`;
-}
-
-/** The text of `dynomite NAME --help`. */
-export function describeCommand(name: CommandName, command: Described): string {
-  const { usage } = commands.find((command) => command.name === name)!;
-  return [
-    `Usage: dynomite ${name} ${usage}`,
-    "",
-    ...wrap(describePurpose(name, command), HELP_WIDTH),
-    "",
-    "Options:",
-    ...formatHelp(describeFlagRows(flagsOf(command)), HELP_WIDTH),
-  ].join("\n");
 }

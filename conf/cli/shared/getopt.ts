@@ -6,7 +6,6 @@
 import { parseArgs } from "@std/cli/parse-args";
 import { suggest } from "../../options/suggest.ts";
 import { Problem, textLike, type ValueType } from "../../options/value_types.ts";
-import { wrap } from "../../options/wrap.ts";
 
 /** An invalid command line. The message is one line. */
 export class FlagError extends Error {
@@ -149,13 +148,4 @@ export function describeFlagRows(rows: readonly FlagRow[]): readonly HelpEntry[]
     usage: `${row.short ? `-${row.short}, ` : "    "}--${row.long}${row.argument ? `=${row.argument.shown}` : ""}`,
     doc: row.doc,
   }));
-}
-
-/** The entries in two columns, wrapped at `width`. */
-export function formatHelp(entries: readonly HelpEntry[], width: number): string[] {
-  const usageWidth = Math.max(...entries.map(({ usage }) => usage.length));
-  const indent = " ".repeat(usageWidth + 5);
-  return entries.map(({ usage, doc }) =>
-    `  ${usage.padEnd(usageWidth)} : ${wrap(doc, width - indent.length).join(`\n${indent}`)}`
-  );
 }

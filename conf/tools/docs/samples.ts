@@ -1,7 +1,7 @@
 /** The sample configurations of this folder by file name. `deno task docs` writes them. */
 import { describeNode } from "../../cluster/files.ts";
 import { planCluster } from "../../cluster/plan.ts";
-import type { Sample } from "../../options/describe.ts";
+import type { Sample } from "../../options/sample.ts";
 import { parseFlags } from "../../cli/flags.ts";
 
 const localAddresses = {

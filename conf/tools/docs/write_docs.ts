@@ -1,5 +1,5 @@
 /** `deno task docs`: writes the sample configurations and the generated tables of the manual. */
-import { describeSample } from "../../options/describe.ts";
+import { describeSample } from "../../options/sample.ts";
 import { samples } from "./samples.ts";
 import { generatedTables, replaceMarked } from "./tables.ts";
 

@@ -9,7 +9,7 @@
  */
 import { describeNode } from "../../cluster/files.ts";
 import { planCluster } from "../../cluster/plan.ts";
-import { describeSample } from "../../options/describe.ts";
+import { describeSample } from "../../options/sample.ts";
 import { consistency } from "../../options/value_types.ts";
 import { nameOf } from "../demo/names.ts";
 import type { Layout, LayoutOptions } from "./layout.ts";

@@ -1,5 +1,6 @@
 import { assert, assertEquals, assertStringIncludes } from "@std/assert";
-import { describeConf, describeSample } from "../../../../conf/options/describe.ts";
+import { describeConf } from "../../../../conf/options/describe.ts";
+import { describeSample } from "../../../../conf/options/sample.ts";
 import { describeOptionsMarkdown } from "../../../../conf/tools/docs/tables.ts";
 import { describeBriefly, describeUsage } from "../../../../conf/cli/help.ts";
 import { parseConf } from "../../../../conf/options/parse.ts";

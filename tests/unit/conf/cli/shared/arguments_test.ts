@@ -1,5 +1,6 @@
 import { assertEquals, assertStringIncludes, assertThrows } from "@std/assert";
-import { describeCommand, readCommand } from "../../../../../conf/cli/shared/arguments.ts";
+import { describeCommand } from "../../../../../conf/cli/help.ts";
+import { readCommand } from "../../../../../conf/cli/shared/arguments.ts";
 import { commands, isCommand } from "../../../../../conf/cli/shared/command.ts";
 import { FlagError } from "../../../../../conf/cli/shared/getopt.ts";
 import { reachableHost } from "../../../../../core/system/transport.ts";
