@@ -10,8 +10,9 @@ import { describeReadError } from "../../system/read_error.ts";
 import { TransferError, Unavailable } from "../errors.ts";
 import { unlessMissing } from "../local_files.ts";
 import type { Credentials, CredentialSource } from "./credentials.ts";
-import { exchange, exchangeDirectly, type HttpRequest, isTemporaryStatus, textsOf } from "./http.ts";
+import { exchange, exchangeDirectly, type HttpRequest, isTemporaryStatus } from "./http.ts";
 import { domainAtAws, type Variable } from "./s3_location.ts";
+import { textsOf } from "./xml.ts";
 
 const PROCESS_MS = 60_000;
 /** The services of a container and of an instance are on this machine. */
@@ -147,10 +148,8 @@ function fromWebIdentity({ variable, region, client }: CredentialOptions): Crede
     });
     const headers = { "content-type": "application/x-www-form-urlencoded" };
     const body = await ask(name, url, { method: "POST", headers, body: encode(String(form)), client });
-    return parseFields(
-      name,
-      Object.fromEntries(Object.keys(fields.entries).map((key) => [key, textsOf(body, key)[0]])),
-    );
+    const texts = textsOf(body);
+    return parseFields(name, Object.fromEntries(Object.keys(fields.entries).map((key) => [key, texts[key]?.[0]])));
   };
 }
 
@@ -198,7 +197,7 @@ function askLocal(name: string, url: URL, request: HttpRequest): Promise<Uint8Ar
 async function ask(name: string, url: URL, request: HttpRequest, send = exchange): Promise<Uint8Array> {
   const { status, body } = await send(name, url, request);
   if (status === 200) return body;
-  const [[code = String(status)], [reason]] = [textsOf(body, "Code"), textsOf(body, "Message")];
+  const { Code: [code = String(status)] = [], Message: [reason] = [] } = textsOf(body);
   const isTemporary = isTemporaryStatus(status) || ["IDPCommunicationError", "Throttling"].includes(code);
   throw new (isTemporary ? Unavailable : TransferError)(
     `${name}: ${url.host} responded with ${code}${reason ? `: ${reason}` : ""}`,

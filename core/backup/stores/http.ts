@@ -1,7 +1,6 @@
 /** HTTP requests that may take any time, but fail once no byte has moved for a while. */
 import { request as sendRequest } from "node:http";
 import { duration } from "../../lib/amounts.ts";
-import { decode } from "../../lib/bytes.ts";
 import { messageOf } from "../../system/logger.ts";
 import { TransferError, Unavailable } from "../errors.ts";
 
@@ -129,16 +128,4 @@ function explainCertificate(error: string, host: string): string | undefined {
 export function isTemporaryStatus(status: number): boolean {
   // S3 redirects with 307 while a new bucket's DNS name spreads. 499 is a gateway's cancelled request.
   return [307, 408, 425, 429, 499].includes(status) || (status >= 500 && ![501, 505].includes(status));
-}
-
-const entities: Readonly<Record<string, string>> = { amp: "&", lt: "<", gt: ">", quot: '"', apos: "'" };
-
-/** The text of each element with this name. AWS's elements with text have neither attributes nor children. */
-export function textsOf(xml: Uint8Array, name: string): string[] {
-  return [...decode(xml).matchAll(new RegExp(`<${name}>([^<]*)</${name}>`, "g"))].map(([, text]) =>
-    text!.replaceAll(
-      /&(?:#(x[\da-fA-F]+|\d+)|(amp|lt|gt|quot|apos));/g,
-      (_, number, entity) => entities[entity] ?? String.fromCodePoint(Number(`0${number}`)),
-    )
-  );
 }

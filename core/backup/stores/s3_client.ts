@@ -5,8 +5,9 @@ import { decode } from "../../lib/bytes.ts";
 import { sleep } from "../../system/clock.ts";
 import { TransferError, Unavailable } from "../errors.ts";
 import { CredentialCache, type Credentials, type CredentialSource } from "./credentials.ts";
-import { exchange, isTemporaryStatus, textsOf } from "./http.ts";
+import { exchange, isTemporaryStatus } from "./http.ts";
 import type { S3Location } from "./s3_location.ts";
+import { textsOf } from "./xml.ts";
 
 const FIRST_PAUSE_MS = 100;
 const PAUSE_MS_MAX = 20_000;
@@ -80,7 +81,7 @@ export class S3Client {
     const { status, headers, body } = response;
     // CompleteMultipartUpload can fail after it has sent the status 200.
     if (status < 300 && !(method === "POST" && /<Error[\s>]/.test(decode(body)))) return { headers, body };
-    const [[code = String(status)], [reason]] = [textsOf(body, "Code"), textsOf(body, "Message")];
+    const { Code: [code = String(status)] = [], Message: [reason] = [] } = textsOf(body);
     const actual = headers.get("x-amz-bucket-region") ?? region;
     const message = `${name}: ${method} failed with ${code}${reason ? `: ${reason}` : ""}` +
       (actual === region ? "" : `; set AWS_REGION to ${actual}`);

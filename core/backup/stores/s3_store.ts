@@ -1,10 +1,11 @@
 /** A store in an S3-compatible bucket. Large objects travel in parts, so that a failure repeats only one part. */
 import { concatBytes, encode } from "../../lib/bytes.ts";
 import { TransferError } from "../errors.ts";
-import { SILENCE_MS, textsOf } from "./http.ts";
+import { SILENCE_MS } from "./http.ts";
 import { S3Client, S3Error, type S3Options, type S3Response } from "./s3_client.ts";
 import type { S3Location } from "./s3_location.ts";
 import type { Store } from "./store.ts";
+import { textsOf } from "./xml.ts";
 
 /** S3 accepts up to 10,000 parts. All but the last need at least 5 MiB. */
 const PART_BYTES = 16 * 2 ** 20;
@@ -48,10 +49,11 @@ export class S3Store implements Store {
     const query: Record<string, string> = { "list-type": "2", prefix: this.#prefix, delimiter: "/" };
     for (;;) {
       const { body } = await this.#client.send("GET", "", { query });
-      for (const key of textsOf(body, "Key")) names.push(key.slice(this.#prefix.length));
+      const texts = textsOf(body);
+      for (const key of texts.Key ?? []) names.push(key.slice(this.#prefix.length));
       // A short or empty page needn't be the last one.
-      if (textsOf(body, "IsTruncated")[0] === "false") return names;
-      const [token] = textsOf(body, "NextContinuationToken");
+      if (texts.IsTruncated?.[0] === "false") return names;
+      const token = texts.NextContinuationToken?.[0];
       if (!token || token === query["continuation-token"]) throw this.#unexpected("ListObjectsV2");
       query["continuation-token"] = token;
     }
@@ -90,7 +92,7 @@ export class S3Store implements Store {
       query: { uploads: "" },
       headers: { ...headers, [UPLOAD_MARK]: mark },
     });
-    const [uploadId] = textsOf(begun.body, "UploadId");
+    const uploadId = textsOf(begun.body).UploadId?.[0];
     if (uploadId === undefined) throw this.#unexpected("CreateMultipartUpload");
     try {
       const parts = await this.#uploadParts(key, uploadId, size, read);
@@ -100,7 +102,7 @@ export class S3Store implements Store {
         body: encode(`<CompleteMultipartUpload>${parts}</CompleteMultipartUpload>`),
         silenceMs: SILENCE_MS + size / JOINED_BYTES_PER_MS,
       }).catch(unless("NoSuchUpload"));
-      if (done !== undefined && textsOf(done.body, "ETag").length > 0) return;
+      if (done !== undefined && textsOf(done.body).ETag !== undefined) return;
       // An earlier attempt may have completed the upload, and lost its response.
       if ((await this.head(name))?.get(UPLOAD_MARK) !== mark) throw this.#unexpected("CompleteMultipartUpload");
     } catch (error) {
