@@ -215,7 +215,7 @@ Deno.test("files import only what the import rules allow, and use Deno only at t
 Deno.test("every source file is in a layer", () => {
   const lacksLayer = (path: string) =>
     Object.keys(layers).some((folder) => path.startsWith(folder) && layerOf(path, folder) < 0);
-  assertEquals([...sources.keys()].filter(lacksLayer), ["core/std.d.ts"]);
+  assertEquals([...sources.keys()].filter(lacksLayer), []);
 });
 
 Deno.test("files don't import each other in a circle, not even their types", () => {

@@ -1,5 +1,4 @@
-// Types for the libraries that ship none.
-// Only what this project calls is declared, so a wrong call is a type error and never an `any`.
+// luaparse ships no types. Only what this project calls is declared, so a wrong call is a type error and never an `any`.
 
 declare module "luaparse" {
   /** A node of the syntax tree. It has only the fields of its type. */
