@@ -59,6 +59,7 @@ export async function writeCertificate(request: CertificateRequest): Promise<str
   const { name, hosts, key, isAuthority = false, issuer = { name, key } } = request;
   const { KeyUsageFlags: { keyCertSign, digitalSignature }, ExtendedKeyUsage: { serverAuth, clientAuth } } = x509;
   const algorithm = issuer.key.asymmetricKeyType === "ed25519" ? "Ed25519" : { name: "ECDSA", namedCurve: "P-256" };
+  const signingKey = new Uint8Array(issuer.key.export({ type: "pkcs8", format: "der" }));
   const alternativeNames = hosts.map((value) => ({ type: isIP(value) ? "ip" as const : "dns" as const, value }));
   const certificate = await x509.X509CertificateGenerator.create({
     subject: [{ CN: [name] }],
@@ -66,7 +67,7 @@ export async function writeCertificate(request: CertificateRequest): Promise<str
     notBefore: request.validFrom,
     notAfter: request.validUntil,
     publicKey: new Uint8Array(createPublicKey(key).export({ type: "spki", format: "der" })),
-    signingKey: issuer.key.toCryptoKey(algorithm, false, ["sign"]) as CryptoKey,
+    signingKey: await crypto.subtle.importKey("pkcs8", signingKey, algorithm, false, ["sign"]),
     extensions: [
       new x509.BasicConstraintsExtension(isAuthority, undefined, true),
       new x509.KeyUsagesExtension(isAuthority ? keyCertSign : digitalSignature, true),
