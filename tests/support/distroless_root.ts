@@ -76,8 +76,11 @@ export class DistrolessRoot implements AsyncDisposable {
     }
     for (const program of [binary, ...copies.map(({ from }) => from).filter((path) => path.includes("/bin/"))]) {
       for (const path of await librariesOf(program)) {
-        if (imageLibraries.has(basename(path).replace(/\.so.*$/, ""))) await this.copy(path, path);
-        else if (!copies.some(({ to }) => basename(to) === basename(path))) {
+        const name = basename(path);
+        // Without this machine's ld.so.cache, the loader searches only its default folders.
+        const target = name.startsWith("ld-") ? path : `/usr/lib/${name}`;
+        if (imageLibraries.has(name.replace(/\.so.*$/, ""))) await this.copy(path, target);
+        else if (!copies.some(({ to }) => basename(to) === name)) {
           throw new Error(`${program} needs ${path}, which the image doesn't have`);
         }
       }
