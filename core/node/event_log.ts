@@ -61,7 +61,9 @@ export function changesBetween(before: RingSnapshot, after: RingSnapshot): Omit<
 
 /** Sorts events, newest first, and drops the oldest of the most frequent type, so that a flood hides no other type. */
 export function retained<Event extends ClusterEvent>(events: readonly Event[], countMax: number): Event[] {
-  const sorted = events.toSorted((a, b) => b.time - a.time);
+  // Events of the same moment arrive in any order, and all nodes must show them alike.
+  const originOf = (event: Event) => "id" in event ? event.node : "";
+  const sorted = events.toSorted((a, b) => b.time - a.time || originOf(a).localeCompare(originOf(b), "en"));
   const types = [...Map.groupBy(sorted, ({ type }) => type).values()];
   const dropped = new Set<Event>();
   while (sorted.length - dropped.size > countMax) {
