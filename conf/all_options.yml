@@ -191,8 +191,8 @@ dyn_o_mite:
   # dc_each_safe_quorum: a majority in every datacenter.
   #write_consistency: dc_one
 
-  # With host, a primary answers reads at dc_quorum without asking its followers. That assumes that no
-  # node's clock runs a quarter slower than another's. It is true in clusters founded with 0.7 or
+  # A primary answers reads at dc_quorum without asking its followers. That assumes that no node's
+  # clock runs a quarter slower than another's. With host, it is true in clusters founded with 0.7 or
   # later.
   #read_lease: false
 
@@ -210,9 +210,9 @@ dyn_o_mite:
   # needless failovers; requests then wait longer when a machine fails.
   #primary_timeout: 1000 # ms
 
-  # With host, a node that is stuck for this long logs its request and exits, so that its service
-  # manager restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never if
-  # scripts have no limit.
+  # A node that is stuck for this long logs its request and exits, so that its service manager
+  # restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never if scripts
+  # have no limit.
   #watchdog_timeout: auto
 
   # How long a request waits for the datastore, and slightly longer for another node. Lower it to

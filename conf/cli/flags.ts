@@ -208,8 +208,8 @@ const addedRows: readonly NodeFlagRow[] = [
     long: "data",
     option: "data",
     argument: fileName,
-    doc: "keep the data in this file, with the embedded engine; overrides servers. With --host and a server, " +
-      "only this path plus .cluster is written",
+    doc: "keep the data in this file, with the embedded engine. In front of a server, only the cluster's state and " +
+      "the backlog are kept, in this path plus .cluster and -backlog",
     brief: "keep the data in this file (default: in memory)",
   },
   {

@@ -41,7 +41,7 @@ until before=$(names) && link && [ "$before" = "$(names)" ]; do
   sleep 0.1
 done
 cp "$links"/* "$target"
-# A node with --host has its place and its secret there. The file is replaced as a whole, so cp gets one version of it.
+# The node file has the cluster's state. It is replaced as a whole, so cp gets one version of it.
 for path in "$file.cluster" "$1.cluster"; do
   [ ! -e "$path" ] || cp "$path" "$target/$(basename "$file").cluster"
 done

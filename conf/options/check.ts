@@ -241,7 +241,8 @@ class Check {
   }
 
   replication(): void {
-    if (this.#values.replication === "leaderless") this.noEffect("primaryTimeoutMs", "replication is leaderless");
+    if (this.#values.replication !== "leaderless") return;
+    for (const field of ["primaryTimeoutMs", "readLease"] as const) this.noEffect(field, "replication is leaderless");
   }
 
   readRepairs(): void {

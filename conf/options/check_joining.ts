@@ -17,11 +17,7 @@ export function checkJoining(
   if (!("host" in values)) return;
   if (host === undefined) {
     if (isSet("join")) problem("join", "requires host (--host), the name under which other nodes reach this one");
-    for (
-      const field of ["copies", "spare", "replaceAfterMs", "newCluster", "watchdogTimeoutMs", "readLease"] as const
-    ) {
-      noEffect(field, "host isn't set");
-    }
+    for (const field of ["copies", "spare", "replaceAfterMs", "newCluster"] as const) noEffect(field, "host isn't set");
     return;
   }
   if (join !== undefined && "secret" in values && secret === undefined) {

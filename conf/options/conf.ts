@@ -16,6 +16,8 @@ export type Conf = {
   readonly sources?: Readonly<Record<string, string>> | undefined;
   /** All entries of `servers`, if it has several: one for each worker. `server` is the first. */
   readonly workerServers?: readonly DataStoreAddress[] | undefined;
+  /** `--data` in front of a server: the node keeps the cluster's state and its backlog in files that begin with it. */
+  readonly dataPath?: string | undefined;
   /**
    * `listen`: Address for clients: 0.0.0.0 for every interface, a path for a unix socket, or none. Required without
    * listen_tls or host. With host, the default is port 8102, which is open to other machines only with requirepass,
@@ -243,8 +245,8 @@ export type Conf = {
    */
   readonly writeConsistency: Consistency;
   /**
-   * `read_lease`: With host, a primary answers reads at dc_quorum without asking its followers. That assumes that no
-   * node's clock runs a quarter slower than another's. It is true in clusters founded with 0.7 or later.
+   * `read_lease`: A primary answers reads at dc_quorum without asking its followers. That assumes that no node's clock
+   * runs a quarter slower than another's. With host, it is true in clusters founded with 0.7 or later.
    */
   readonly readLease: boolean;
   /**
@@ -259,9 +261,8 @@ export type Conf = {
    */
   readonly primaryTimeoutMs: number;
   /**
-   * `watchdog_timeout`: With host, a node that is stuck for this long logs its request and exits, so that its service
-   * manager restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never if scripts have no
-   * limit.
+   * `watchdog_timeout`: A node that is stuck for this long logs its request and exits, so that its service manager
+   * restarts it. auto is 2 minutes, or 4 times lua-time-limit if that is longer, and never if scripts have no limit.
    */
   readonly watchdogTimeoutMs: number;
   /**

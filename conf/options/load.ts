@@ -4,6 +4,7 @@
  *     the defaults, what the cluster has passed on, the file, earlier flags (node_file.ts), the environment, the flags
  */
 import { changedValues } from "../../core/contracts/credential.ts";
+import { workersFolder } from "../../core/system/data_file_names.ts";
 import { memoryLimit } from "../../core/system/deno_process.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "./conf_error.ts";
@@ -60,7 +61,7 @@ export interface ProgramConf extends ParsedConf {
   readonly warnings: readonly string[];
   /** The options that the operator has set. */
   readonly chosen: ReadonlySet<string>;
-  /** For a node with `host`: its node file, merged with these flags. `nodeFile` is the path, if it has a data file. */
+  /** For a node with `host`: its node file, merged with these flags. `nodeFile` is the path, if it has `--data`. */
   readonly remembered: NodeFile;
   readonly nodeFile: string | undefined;
   /** The options that variables have set, without secrets. */
@@ -110,9 +111,9 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
       if (layer !== undefined) sources[key] = layer;
     }
     const servers = textOf("servers");
-    if (entries.has("host") && servers !== undefined && !isEmbedded(servers)) {
-      const text = "requires --data FILE: in FILE.cluster the node remembers which keys its server has";
-      if (data === undefined) throw new ConfError(source, [{ line: 0, key: "servers", text }]);
+    if (servers !== undefined && !isEmbedded(servers)) {
+      const text = whyNotBesideServer(entries.has("host"), data);
+      if (text !== undefined) throw new ConfError(source, [{ line: 0, key: "servers", text }]);
     } else if (given.data !== undefined) {
       override(entries, { servers: `embedded:${data!.replace(/^[\d:]+$/, "./$&")}` }, () => COMMAND_LINE);
     }
@@ -148,7 +149,8 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     }
   };
   const parsed = parseAmended(text, source, amend, (values) => withPorts(values, remembered.flags));
-  const conf = { ...parsed.conf, server: withRealPath(parsed.conf.server), sources };
+  const server = withRealPath(parsed.conf.server);
+  const conf = { ...parsed.conf, server, sources, ...server.kind !== "embedded" && data && { dataPath: data } };
   const notices = [...parsed.notices, ...describeRemembered(remembered, given, sources)];
   const used = Object.entries(variables).filter(([key]) =>
     sources[optionOf(key)] === "variable" && !secretKeys.includes(key)
@@ -176,6 +178,18 @@ export function recallForCommand(data: string): NodeFile | undefined {
     Object.fromEntries(variables),
   );
   return { ...file, flags };
+}
+
+/** Why a node in front of a server can't start with this `--data`; undefined if it can. */
+function whyNotBesideServer(hasHost: boolean, data: string | undefined): string | undefined {
+  if (data === undefined) {
+    return hasHost ? "requires --data FILE: in FILE.cluster the node remembers which keys its server has" : undefined;
+  }
+  const hasKeys = !hasHost && (exists(data) || exists(workersFolder(data)));
+  return hasKeys
+    ? `names a server, but --data ${data} has the data of the embedded engine. ` +
+      "To use that data, add --set servers=embedded; to use the server, choose another --data"
+    : undefined;
 }
 
 /** Log lines that name the values which are in force although the start command doesn't have them. */

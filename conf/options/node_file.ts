@@ -1,5 +1,5 @@
 /**
- * The node file: what a node with `host` persists between starts, as JSON next to its data. It takes the role of a
+ * The node file: what a node persists between starts, as JSON next to its data. With `host`, it also takes the role of a
  * configuration file. The cluster map in the data still decides whether the node file and the data belong together.
  */
 import { array, type InferOutput, literal, object, optional, parse, record, string } from "valibot";
@@ -7,12 +7,14 @@ import { storedStateSchema } from "../../core/contracts/cluster_state.ts";
 import { storedCredentialsSchema } from "../../core/contracts/credential.ts";
 import { encode } from "../../core/lib/bytes.ts";
 import { nodeFilePath } from "../../core/system/data_file_names.ts";
+import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 import { messageOf } from "../../core/system/logger.ts";
+import { replaceWhole } from "../../core/system/whole_file.ts";
 import { memberSchema, placeSchema } from "../../core/ring/place_schema.ts";
 import { followLinks } from "./data_path.ts";
 import { ConfError } from "./conf_error.ts";
 import { findOption } from "./schema.ts";
-import { exists, readTextFileSync, replaceFile } from "./text_file.ts";
+import { exists, readTextFileSync } from "./text_file.ts";
 import { settingsSchema } from "../../core/contracts/setting.ts";
 import type { Settings } from "./settings.ts";
 
@@ -43,6 +45,8 @@ const schema = object({
   memberId: optional(string()),
   /** The nodes that found the cluster together, while it is forming. */
   founders: optional(array(string())),
+  /** A static node has this in place of the fields on its place: the ids of its cluster and data, and the other members. */
+  owner: optional(object({ cluster: optional(string()), data: string(), ring: array(memberSchema) })),
 });
 
 /**
@@ -67,25 +71,29 @@ export function nodeFileOf(data: string): string {
 
 /** Returns undefined if the node file doesn't exist. Throws a ConfError if it can't be read. */
 export function readNodeFile(path: string): NodeFile | undefined {
-  if (!exists(path)) return undefined;
+  return exists(path) ? parseNodeFile(path, readTextFileSync) : undefined;
+}
+/** Throws a ConfError if `read` fails, or the file is invalid. */
+export function parseNodeFile(path: string, read: (path: string) => string): NodeFile {
   let text: string | undefined;
   try {
-    text = readTextFileSync(path);
+    text = read(path);
     const { laterFlags, laterInherited, ...file } = parse(storedSchema, JSON.parse(text));
     return { ...file, flags: withLater(file.flags, laterFlags), inherited: withLater(file.inherited, laterInherited) };
   } catch (error) {
     // The message of a parser can quote the secret.
-    const damaged = "damaged, or written by a later version; delete it, and start with --host, --join and --secret";
+    const damaged = "damaged, or written by a later version; delete it. " +
+      "A member of a standard cluster must then start with --host, --join and --secret";
     throw new ConfError(path, [{ line: 0, key: "", text: text === undefined ? messageOf(error) : damaged }]);
   }
 }
 
 /** Replaces the node file atomically. Only its owner may read it, because it can contain secrets. */
-export function writeNodeFile(path: string, content: NodeFile): void {
+export function writeNodeFile(path: string, content: NodeFile, files = denoFileSystem): void {
   const [flags, laterFlags] = splitLater(content.flags);
   const [inherited, laterInherited] = splitLater(content.inherited);
   const stored = { ...content, flags, laterFlags, inherited, laterInherited };
-  replaceFile(path, ".new", encode(`${JSON.stringify(stored, undefined, 2)}\n`));
+  replaceWhole(files, path, ".new", encode(`${JSON.stringify(stored, undefined, 2)}\n`));
 }
 
 function splitLater(options: Settings): [first: Settings, later: Settings | undefined] {

@@ -5,7 +5,8 @@
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
 import type { Node } from "../../core/node/node.ts";
-import { isContact } from "../../core/ring/topology.ts";
+import { majority } from "../../core/pipeline/consistency.ts";
+import { type NodeDescription, sharesToken } from "../../core/ring/topology.ts";
 import { FileDamage } from "../../core/storage/embedded/file/damage.ts";
 import { deleteIntactSegments, discardFile, salvageFile } from "../../core/storage/embedded/file/salvage.ts";
 import { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
@@ -68,14 +69,24 @@ async function replaceDamagedFile(error: unknown, { server, loseKeys }: Conf, pa
   }
 }
 
-/** For a node with a configuration file: true if it has seeds in other racks, and all of them accept connections. */
-export async function areReplicasUp(conf: Conf, transport: Transport): Promise<boolean> {
-  const seeds = conf.dynSeeds.filter((seed) => !isContact(seed) && isReplicaRack(conf, seed));
-  if (conf.replication !== "ordered" || seeds.length === 0) return false;
-  const attempts = seeds.map(async ({ host, port }) =>
-    (await transport.connect({ kind: "tcp", host, port }, CONNECT_TIMEOUT_MS)).close()
-  );
-  return (await Promise.allSettled(attempts)).every(({ status }) => status === "fulfilled");
+/**
+ * For a static node: true if the other racks that accept connections are all of them, or a majority of the datacenter.
+ * `seeds` may have newer addresses than `replicas`. A node that waits for this has no peer port, so nodes that are all
+ * damaged never form an empty cluster.
+ */
+export async function areReplicasUp(
+  replicas: readonly NodeDescription[],
+  seeds: readonly NodeDescription[],
+  transport: Transport,
+): Promise<boolean> {
+  const reach = async ({ host, port }: NodeDescription) =>
+    (await transport.connect({ kind: "tcp", host, port }, CONNECT_TIMEOUT_MS)).close();
+  const reachPlace = (node: NodeDescription) =>
+    Promise.any([node, ...seeds.filter((seed) => sharesToken(seed, node))].map(reach));
+  const racks = [...Map.groupBy(replicas, ({ rack }) => rack).values()];
+  const results = await Promise.allSettled(racks.map((nodes) => Promise.all(nodes.map(reachPlace))));
+  const upCount = results.filter(({ status }) => status === "fulfilled").length;
+  return upCount > 0 && upCount >= Math.min(racks.length, majority(racks.length + 1));
 }
 
 /** Stops the node if its engine abandons a damaged data file. Returns a function that stops watching. */

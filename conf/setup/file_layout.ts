@@ -24,6 +24,7 @@ import { decode, encode } from "../../core/lib/bytes.ts";
 import { denoFileSystem } from "../../core/system/deno_file_system.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { messageOf } from "../../core/system/logger.ts";
+import { readWhole, replaceWhole } from "../../core/system/whole_file.ts";
 
 const layoutSchema = object({
   generation: pipe(number(), integer(), minValue(1)),
@@ -49,10 +50,7 @@ export function workerPaths(path: string, { generation, tokens }: Layout): strin
 export function readLayout(files: FileSystem, path: string): Layout | undefined {
   if (files.stat(layoutPath(path)) === undefined) return undefined;
   try {
-    using file = files.open(layoutPath(path), "read");
-    const bytes = new Uint8Array(file.stat().size);
-    file.read(bytes, 0);
-    return parse(layoutSchema, JSON.parse(decode(bytes)));
+    return parse(layoutSchema, JSON.parse(decode(readWhole(files, layoutPath(path)))));
   } catch (error) {
     throw new Error(`can't read ${layoutPath(path)}: ${messageOf(error)}`, { cause: error });
   }
@@ -60,14 +58,7 @@ export function readLayout(files: FileSystem, path: string): Layout | undefined 
 
 /** Replaces the layout atomically, and fsyncs it. */
 export function writeLayout(files: FileSystem, path: string, layout: Layout): void {
-  const next = `${layoutPath(path)}.next`;
-  {
-    using file = files.open(next, "replace");
-    file.write(encode(`${JSON.stringify(layout)}\n`), 0);
-    file.flush();
-  }
-  files.rename(next, layoutPath(path));
-  files.flushFolder(workersFolder(path));
+  replaceWhole(files, layoutPath(path), ".next", encode(`${JSON.stringify(layout)}\n`));
 }
 
 /** True if the data is divided among workers. Errors are ignored here, and reported when the file is opened. */

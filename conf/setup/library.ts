@@ -1,8 +1,9 @@
 /** The library's `startNode`: starts a node from a configuration, or like the program does with `--host`. */
-import { silentLogger } from "../../core/system/logger.ts";
+import { type Logger, silentLogger } from "../../core/system/logger.ts";
 import type { Conf } from "../options/schema.ts";
+import type { WatchdogThread } from "./process/watchdog.ts";
 import type { Overrides, RunningNode } from "./running_node.ts";
-import { startNode as startConfigured } from "./start_node.ts";
+import { startStaticNode } from "./static_node.ts";
 
 /** Describes a node that founds or joins a cluster. The fields are the program's flags of the same names. */
 export interface JoinOptions {
@@ -26,7 +27,14 @@ export interface JoinOptions {
  * `workers`.
  */
 export async function startNode(conf: Conf | JoinOptions, overrides: Overrides = {}): Promise<RunningNode> {
-  if ("server" in conf) return await startConfigured(conf, overrides);
+  const { logger = silentLogger } = overrides;
+  if ("server" in conf) {
+    // Within another program, a watchdog only tells the peers, which needs a secret and the machine's network.
+    const isWatched = conf.secret !== undefined && overrides.transport === undefined;
+    return await (isWatched
+      ? withWatchdog(logger, (watchdog) => startStaticNode(conf, overrides, { watchdog }))
+      : startStaticNode(conf, overrides));
+  }
   const { host, join = [], secret, data, options, ...unknown } = conf;
   const [name] = Object.keys(unknown);
   if (name !== undefined) throw new Error(`${name}: unknown field; expected host, join, secret, data or options`);
@@ -34,13 +42,22 @@ export async function startNode(conf: Conf | JoinOptions, overrides: Overrides =
   // Loading these on demand saves other nodes memory.
   const { JoinedNode } = await import("./join/joined_node.ts");
   const { thisMachine } = await import("./join/machine.ts");
-  const { WatchdogThread } = await import("./process/watchdog.ts");
   const { StartingPort } = await import("./stats_port.ts");
   const flags = { ...options, host, secret, join: join.join(), ...data !== undefined && { data } };
-  const { logger = silentLogger } = overrides;
-  const watchdog = new WatchdogThread({ logger });
   const progress = overrides.servesStats === false ? undefined : new StartingPort(logger);
-  const starting = JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog, progress));
+  return await withWatchdog(
+    logger,
+    (watchdog) => JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog, progress)),
+  );
+}
+
+async function withWatchdog(
+  logger: Logger,
+  start: (watchdog: WatchdogThread) => Promise<RunningNode>,
+): Promise<RunningNode> {
+  const { WatchdogThread } = await import("./process/watchdog.ts");
+  const watchdog = new WatchdogThread({ logger });
+  const starting = start(watchdog);
   starting.then((node) => node.finished).then(watchdog.close, watchdog.close);
   return await starting;
 }

@@ -97,7 +97,7 @@ export class LiveOptions implements OptionControl {
       case "writeConsistency":
         return node.levels.write = conf.writeConsistency;
       case "readLease":
-        return node.logs.usesLeases = conf.readLease && conf.host !== undefined;
+        return node.logs.usesLeases = conf.readLease;
       case "timeoutMs":
         return node.timeouts.scale = conf.timeoutMs / this.#firstTimeoutMs;
       case "clientConnections":
@@ -138,8 +138,10 @@ export class LiveOptions implements OptionControl {
     const field = named ?? fieldOfSetting(name);
     if (field === undefined) return undefined;
     if (!isSettable(field)) return new Error(whyNotSettable(field));
-    if (!isLive(field) && (conf.host === undefined || (conf.server.kind === "embedded" && !conf.server.path))) {
-      return new Error("it needs a restart; without --host and --data, change it in each node's configuration");
+    if (field === "copies" && conf.host === undefined) return new Error("the racks of a static cluster are its copies");
+    const obstacle = isLive(field) ? undefined : this.#whyNotStored;
+    if (obstacle !== undefined) {
+      return new Error(`it needs a restart; ${obstacle}, change it in each node's configuration`);
     }
     if (isOfServer(field, conf) && conf.dataStore === "memcached") {
       return new Error("a Memcached server doesn't have it");
@@ -152,6 +154,15 @@ export class LiveOptions implements OptionControl {
     const known = problemsOf(conf);
     const conflict = problemsOf({ ...conf, [field]: value }).find((problem) => !known.includes(problem));
     return conflict === undefined ? { ...change, value: writeStored(field, value) } : new Error(conflict);
+  }
+
+  /** Why the nodes wouldn't find a change at their next start; undefined if they would. */
+  get #whyNotStored(): string | undefined {
+    const { settings, parts: { settingsFile } } = this.#node;
+    const { replication, server } = this.#effective;
+    if (replication === "leaderless") return "with replication: leaderless";
+    if (settingsFile === undefined || (server.kind === "embedded" && !server.path)) return "without --data";
+    return settings.state?.isSettled ? undefined : "until the cluster version is 0.8";
   }
 
   get summary(): OptionSummary {

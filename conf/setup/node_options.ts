@@ -98,7 +98,7 @@ export function nodeOptions(
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
       backlogMemoryBytes: conf.backlogMemoryBytes,
-      usesLeases: conf.readLease && conf.host !== undefined,
+      usesLeases: conf.readLease,
       holdsUpgrade: conf.holdUpgrade,
     },
     watchdogTimeoutMs: conf.watchdogTimeoutMs === AUTO ? undefined : conf.watchdogTimeoutMs,

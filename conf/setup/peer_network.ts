@@ -22,7 +22,7 @@ export interface PeerNetworkParts {
   readonly logger: Logger;
   /** Where the node at `host:port` is, if that is known. Called when a connection to it is opened. */
   locate(address: string): Location | undefined;
-  /** A node with `host` brings its own network. */
+  /** The network of a peer port that also answers calls (join/peer_port.ts). */
   readonly links?: ((logger: Logger) => Transport) | undefined;
 }
 

@@ -38,7 +38,7 @@ export async function openStatsPort(conf: Conf, respond: Responder, logger: Logg
   return { networks, close };
 }
 
-/** How a node with `host` tells its process what it is doing until it has its own stats port. */
+/** How a node tells its process what it is doing until it has its own stats port. */
 export interface StartProgress {
   /** The node begins to look for its cluster. Never rejects. */
   open(conf: Conf): Promise<void>;

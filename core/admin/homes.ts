@@ -19,10 +19,8 @@ import type { AdminCall } from "./router.ts";
 /** Longer than all steps of a move, and shorter than the time that the stats port gives a response. */
 export const CHANGE_MS = 28_000;
 const OVERDUE = { failure: "the change takes long, and may still take effect; see dynomite home --list" };
-const WITHOUT_HOST = "homes need a cluster whose nodes were started with --host\n";
 
-export function showHomes({ node, joined }: AdminCall): Response {
-  if (joined === undefined) return text(WITHOUT_HOST, 409);
+export function showHomes({ node }: AdminCall): Response {
   const rules = inOrder(node.homes.rules).map((rule) => ({
     ...rule.keys.type === "prefix" && { prefix: textOfPrefix(rule.keys.prefix) },
     ...rule.keys.type === "database" && { db: rule.keys.database },
@@ -47,9 +45,8 @@ export function describeRule({ keys, home, isMoving }: HomeRule, awaited: readon
   return `the home of ${describeKeys(keys)} is ${home === null ? "being removed" : `moving to ${home}`}${wait}`;
 }
 
-export async function changeHome({ node, joined, args: [action], query, client }: AdminCall): Promise<Response> {
+export async function changeHome({ node, args: [action], query, client }: AdminCall): Promise<Response> {
   if (action !== "set" && action !== "remove") return badValue("action", action!, "set or remove");
-  if (joined === undefined) return text(WITHOUT_HOST, 409);
   const [keys, home] = [keysIn(query, node), query.get("datacenter")];
   if (keys instanceof Response) return keys;
   if ((action === "set") === (home === null)) {

@@ -12,7 +12,7 @@ import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
   const homes = new Set(node.homes.rules.flatMap(({ home }) => home ?? []));
-  const notices = joined && [...joined.notices(), ...noticesOfHomes(node)];
+  const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node)];
   return {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,

@@ -1,5 +1,5 @@
 /**
- * What the stats port of a node with `host` answers before the node runs. It needs no token: the node may not have
+ * What the stats port answers while a node waits for its cluster. It needs no token: the node may not have
  * inherited one yet, and `/readyz` tells anyone the same.
  */
 import { STARTING_HEADER, type StatusBody } from "../reports/status.ts";

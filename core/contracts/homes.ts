@@ -60,6 +60,13 @@ export function ruleOf({ name, value, at }: Definition): HomeRule {
   return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
 }
 
+/** True if any of the rules among these definitions applies to keys. */
+export function hasHomes(definitions: readonly Definition[] = []): boolean {
+  return definitions.filter(({ kind }) => kind === HOME).map(ruleOf).some((rule) =>
+    rule.home !== null || rule.isMoving
+  );
+}
+
 /** A prefix as operators read and type it: in UTF-8. */
 export function textOfPrefix(prefix: string): string {
   return decode(encodeLatin1(prefix));

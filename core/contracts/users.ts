@@ -7,8 +7,13 @@ export interface UserDirectory {
   readonly isOpen: boolean;
   /** A string that is equal at nodes whose default users accept the same passwords; empty if none is needed. */
   readonly defaultPasswords: string;
-  /** Sets the password of clients that name no user; undefined for none. */
-  setPassword(password: string | undefined): void;
+  /**
+   * Sets the password of clients that name no user; undefined for none. Unless it is from a `command`, it also applies
+   * after `load` of a file without that user.
+   */
+  setPassword(password: string | undefined, source?: "command"): void;
+  /** Makes the default user's current passwords, if it has any, outlast such a `load`. */
+  keepPasswords(): void;
   /**
    * Replaces all users by those of an ACL file. Returns the errors; if there are any, nothing changes. `mayLearn`: the
    * datastore may have commands that aren't known yet, so unknown ones are accepted.

@@ -145,7 +145,7 @@ export interface ClientWatch {
 }
 
 export interface NodeParts {
-  /** Persists the cluster's settings with its credentials. Set only if all links to other nodes are encrypted. */
+  /** Persists the cluster's state. Without it, the cluster map does. */
   readonly settingsFile?: SettingsFile | undefined;
   /** The folder for temporary files. Default: the system's. */
   readonly dataFolder?: string | undefined;
@@ -175,7 +175,6 @@ export interface NodeParts {
   readonly backlog?: BacklogOptions | undefined;
   /** Undefined unless the node is one of several workers. */
   readonly worker?: WorkerRole | undefined;
-  /** Only a node with `host` has one. */
   readonly watchdog?: Watchdog | undefined;
   /** Undefined: the node doesn't gossip. */
   readonly gossip?: GossipPort | undefined;

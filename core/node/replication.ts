@@ -1,5 +1,6 @@
 /** Creates a node's `Replication` (replication/replication.ts), and connects it to the node's other parts. */
 import type { UseWatcher } from "../replication/replica/base/home_host.ts";
+import { Feature } from "../contracts/cluster_version.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { memoized } from "../lib/memoized.ts";
@@ -59,7 +60,7 @@ export interface ReplicationOwner {
   readonly autoRepair: { request(reason: string, cause?: "conflicts"): void };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly clients: Pick<Clients, "list">;
-  readonly logs: Pick<Replication, "hasLogs">;
+  readonly logs: Pick<Replication, "hasLogs" | "version">;
   readonly settings: { readonly state: StateReceiver | undefined };
 }
 
@@ -99,9 +100,13 @@ export function createReplication(
     founders: options.data?.joined?.founders ?? [],
     holdsUpgrade: options.logs?.holdsUpgrade === true,
   };
-  // Only a node with `host` can have granted a lease, and it has opened its peer port by now.
-  const startedAt = parts.settingsFile === undefined ? -Infinity : parts.clock.now();
-  const leases = { startedAt, areUsed: options.logs?.usesLeases === true };
+  const leases = {
+    // The former process of this node may have granted a lease until now.
+    startedAt: parts.clock.now(),
+    areUsed: options.logs?.usesLeases === true,
+    // A static node of 0.7 grants leases, but forgets them when it restarts.
+    areSafe: () => options.data?.joined !== undefined || owner.logs.version.allows(Feature.StaticState),
+  };
   const copyRate = options.logs?.copyRate;
   return new Replication({ offersLog, ...ring, copyRate, timings, leases, sizes, requestBytesMax }, {
     ...parts,

@@ -1,7 +1,8 @@
 /**
  * Decides `/readyz`. Some faults hit all nodes at once: equal disks fill together, and a lost shard is lost for all. A
- * load balancer that bypasses every node would then also refuse the requests that still work. So nodes with `host`
- * report how much they serve, and a node with such a fault is bypassed only if another of its datacenter serves more.
+ * load balancer that bypasses every node would then also refuse the requests that still work. So nodes report how much
+ * they serve, and a node with such a fault is bypassed only if another of its datacenter serves more. A leaderless node
+ * can't tell what it serves, and is bypassed for any fault.
  *
  *     level   the node
  *     5       has no problem (readiness.ts)
@@ -22,14 +23,15 @@ const FULL = 5;
 const MEASURE_MS = 1_000;
 
 export interface ServiceNode extends ReadinessNode {
-  readonly options: { readonly data?: { readonly joined?: unknown } | undefined };
+  readonly options: { readonly logs?: { readonly areOffered: boolean } | undefined };
+  readonly logs: ReadinessNode["logs"] & { readonly routing: { readonly isAgreed: boolean } };
   readonly peers: { find(name: string): { readonly up: boolean; readonly report: NodeReport | undefined } | undefined };
   readonly clientAddresses: { isReady(node: TopologyNode): boolean };
   tellPeers(): void;
 }
 
 export class ServiceLevel {
-  /** The level for this node's report. Undefined without `host`. */
+  /** The level for this node's report. Undefined while the node is leaderless. */
   reported: number | undefined;
   readonly #node: ServiceNode;
   /** Until then, the node is starting: scripts and rollouts wait for `/readyz`, and expect all requests to work. */
@@ -43,21 +45,26 @@ export class ServiceLevel {
   /** Why load balancers should bypass this node; undefined if they shouldn't. */
   whyBypassed(): string | undefined {
     const reason = whyNotReady(this.#node);
-    if (this.#node.options.data?.joined === undefined) return reason;
+    if (this.#isLeaderless) return reason;
     const level = this.#measure(reason);
     return level > 0 && this.#otherLevels().every((other) => other <= level) ? undefined : reason;
   }
 
   /** To be called several times a second. */
   update(now: number): void {
-    const { options, clientAddresses, coordinator: { cluster: { topology } } } = this.#node;
-    if (options.data?.joined === undefined) return;
+    const { clientAddresses, coordinator: { cluster: { topology } } } = this.#node;
+    if (this.#isLeaderless) return void (this.reported = undefined);
     const seemsWell = this.reported === FULL && clientAddresses.isReady(topology.local);
     if (seemsWell && now - this.#measuredAt < MEASURE_MS) return;
     const [former = 0, level] = [this.reported, this.#measure(whyNotReady(this.#node))];
     [this.reported, this.#measuredAt] = [level, now];
     // The others would leave their clients to this node. A rise can wait for the next report.
     if (level < former) this.#node.tellPeers();
+  }
+
+  get #isLeaderless(): boolean {
+    const { options, logs, coordinator: { cluster: { topology } } } = this.#node;
+    return options.logs?.areOffered !== true || (!logs.routing.isAgreed && topology.nodes.length > 1);
   }
 
   #measure(reason: string | undefined): number {
@@ -87,7 +94,7 @@ export class ServiceLevel {
       if (!peer?.up || peer.report === undefined || (logs.status.contactWith(other) ?? "working") !== "working") {
         return [];
       }
-      // Releases before 0.7 report only whether they are ready.
+      // A static node of 0.7 reports only whether it is ready.
       return peer.report.serviceLevel ?? (peer.report.clients?.isReady ? FULL : 0);
     });
   }

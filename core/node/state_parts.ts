@@ -1,6 +1,8 @@
 /** Connects the cluster's state (settings/cluster_state.ts) to the parts of a node. */
+import { Feature } from "../contracts/cluster_version.ts";
 import type { NodeView } from "../frontend/node_view.ts";
 import { decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
+import type { Peers } from "../net/peers.ts";
 import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
 import type { Replication } from "../replication/replication.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
@@ -8,12 +10,14 @@ import type { Topology } from "../ring/topology.ts";
 import { withFields } from "../system/logger.ts";
 import { randomId } from "../system/random.ts";
 import { addressOf } from "../system/transport.ts";
-import type { NodeParts } from "./options.ts";
+import type { NodeOptions, NodeParts } from "./options.ts";
 import type { StateParts } from "./settings/cluster_state.ts";
 import type { SettingsParts } from "./settings/cluster_settings.ts";
 
 interface StateOwner extends NodeView {
+  readonly options: NodeOptions;
   readonly parts: NodeParts;
+  readonly peers: Peers;
   readonly topology: Topology;
   readonly logs: Replication;
   readonly map: ClusterMapManager;
@@ -25,7 +29,8 @@ interface StateOwner extends NodeView {
 
 export function statePartsOf(node: StateOwner): SettingsParts["state"] {
   const { clock, logger, random, protocol, dataStore, settingsFile } = node.parts;
-  if (settingsFile === undefined) return undefined;
+  const feature = node.options.data?.joined === undefined ? Feature.StaticState : Feature.AgreedState;
+  const hasFile = settingsFile !== undefined;
   const nodes = () => {
     const { logs, ring: { latest } } = node;
     const ring = logs.routing.isAgreed ? node.topology : latest;
@@ -42,12 +47,17 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
     logger: withFields(logger, { category: "clients" }),
     id: randomId(random),
     links: { nodes, send: (peer, text) => node.logs.sendState(peer, text) },
-    version: {
-      allows: (feature) => node.logs.version.allows(feature),
-      hasMemberWithout: (feature) => node.logs.version.hasMemberWithout(feature),
+    // A single node without a file has nothing to keep, and may share its server with other such nodes.
+    isAllowed: () => node.logs.version.allows(feature) && (hasFile || node.logs.routing.isAgreed),
+    hasMemberWithout() {
+      const { version } = node.logs;
+      if (version.hasLeaderlessMember) return true;
+      if (version.allows(feature)) return false;
+      return version.hasMemberWithout(feature) || node.peers.list().some(({ up, legacy }) => up && legacy);
     },
+    flush: () => hasFile || node.map.flush(),
     datastore: dataStore,
-    mayUseDatastore: () => !node.map.isLocked,
+    mayUseDatastore: () => hasFile ? !node.map.isLocked : node.map.isOpen,
     userLines: () => node.auth.users?.lines ?? [],
     onUsersChanged: () => protocol.users?.closeFormerUsers(node),
     tagOf(key) {

@@ -38,6 +38,7 @@ export class StoredMap {
   #isClosed = false;
   /** Rises when the datastore may have restarted. */
   #sessions = -1;
+  #hasRestoredState = false;
 
   constructor(node: MapNode) {
     this.#node = node;
@@ -117,13 +118,22 @@ export class StoredMap {
   }
   /**
    * Merges the settings and users of the node with those of its cluster map, in both directions. The later change wins.
+   * Without a node file, the map also has the rest of the cluster's state.
    */
   storeSettings(): void {
-    const { settings } = this.#node;
-    const { map } = this.keeper;
+    const { settings, options, parts: { settingsFile } } = this.#node;
+    const { map, isOpen, wasDurable } = this.keeper;
     if (map === undefined) return;
+    if (!this.#hasRestoredState) {
+      this.#hasRestoredState = true;
+      if (map.state !== undefined) {
+        settings.state?.adopt({ ...map.state, isComplete: map.state.isComplete && wasDurable });
+      }
+    }
     settings.merge(map);
     settings.users.receive(map.users, "the stored cluster map");
-    this.keeper.useSettings({ settings: settings.all, users: settings.users.changes });
+    if (isOpen && options.data?.tie?.useMap(map)) settings.write();
+    const state = settingsFile === undefined ? settings.state?.stored : undefined;
+    this.keeper.useSettings({ settings: settings.all, users: settings.users.changes, state });
   }
 }

@@ -98,7 +98,7 @@ export interface NodeReport {
   readonly oldLocks?: OldLocks | undefined;
   /** The node's client addresses. A null host means the host of its peer port. */
   readonly clients?: ReportedClientPorts | undefined;
-  /** How much the node serves (node/service_level.ts). Undefined without `host`, and before 0.7. */
+  /** How much the node serves (node/service_level.ts). Undefined if it is leaderless, or static in 0.7. */
   readonly serviceLevel?: number | undefined;
 }
 

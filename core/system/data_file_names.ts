@@ -10,9 +10,9 @@
  *     node.db-seal               distinguishes the original files from a copy
  *     node.db-damaged/           damaged segments that were replaced
  *     node.db-backlog/           the writes that another datacenter is missing
- *     node.db.cluster            the node file: the flags and the cluster of a node with `--host`
- *     node.db-worker2            the data file of such a node's second worker
- *     node.db-worker2.cluster    that worker's node file
+ *     node.db.cluster            the node file: the cluster's state; with `--host`, also the flags and the place
+ *     node.db-worker2            the data file of the second worker of a node with `--host`
+ *     node.db-worker2.cluster    the second worker's node file
  *     node.db-workers/           the data files of workers without `--host`
  */
 import { basename } from "node:path";

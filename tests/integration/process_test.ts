@@ -361,16 +361,18 @@ Deno.test("a node exits immediately on another signal, but not if that comes wit
   }
 });
 
-Deno.test("--port and --data override the port for clients and the datastore", async () => {
+Deno.test("--port and --data override the port for clients and the embedded engine's file", async () => {
   await using here = await createWorkspace();
   const port = freePort();
+  const args = ["-c", "node.yml", "--port", String(port), "--servers", "embedded:other.db", "--data", "own.db"];
   for (const expected of ["$-1\r\n", "$5\r\nthere\r\n"]) {
-    await using node = await Program.start(["-c", "node.yml", "--port", String(port), "--data", "own.db"], here.folder);
+    await using node = await Program.start(args, here.folder);
     assertStringIncludes(node.banner, `redis-cli -p ${port}\n`);
     using client = await RespClient.connect(port);
     assertEquals(new TextDecoder().decode((await client.call("GET", "k")).raw), expected);
     await client.call("SET", "k", "there");
   }
+  assertEquals([...Deno.readDirSync(here.folder)].filter(({ name }) => name.startsWith("other.db")), []);
 });
 
 Deno.test("flags add to the file of DYNOMITE_CONF_FILE, and -c replaces it", async () => {

@@ -126,7 +126,8 @@ Deno.test("operators learn that the writes that wait exceed the log, and how man
   assert(others.every((other) => other.startsWith("warn: dc2 can't be reached; ")));
   const seen = new Set<string>();
   const stop = cluster.clock.every(1, () => {
-    for (const text of statusesOf(cluster, 0)) seen.add(text);
+    // Only the nodes with a primary see the progress between two reports.
+    for (const text of dc1.flatMap((node) => statusesOf(cluster, node))) seen.add(text);
   });
   cut(cluster, false);
   await cluster.clock.until(() => statusesOf(cluster, 0).length === 0, 20_000);

@@ -30,7 +30,7 @@ import { DATA_FILE } from "./sim_stores.ts";
 import { SimWorld } from "./sim_world.ts";
 
 export { DATA_FILE, evenTokens };
-export const BACKLOG_FOLDER = "/backlog";
+export const BACKLOG_FOLDER = `${DATA_FILE}-backlog`;
 
 export interface NodeLocation {
   readonly datacenter: string;
@@ -66,7 +66,7 @@ export interface SimClusterOptions {
   readonly heapLimitBytes?: number;
   /** What each node keeps outside its memory for datacenters that are cut off. Default: everything. */
   readonly archiveBytes?: number;
-  /** That backlog is in files, on a simulated disk. Default: in memory. */
+  /** That backlog is in files, on a simulated disk, as is the node file in front of a server. Default: in memory. */
   readonly hasBacklogFiles?: boolean;
   /** Each node has a Redis server, which outlives it. Default: the embedded engine. */
   readonly hasRedis?: boolean;
@@ -157,9 +157,10 @@ export class SimCluster extends SimWorld {
     const { host } = machine.startProcess({ disk: this.disks[index], redis: this.servers[index] }, {});
     // Another process has other random numbers.
     const { archive: _, ...parts } = machine.nodeParts(this.#seed + index + 1000 * this.started.length);
-    const starting = startNode({ ...conf, backlogBytes: this.#archiveBytes ?? conf.backlogBytes }, {
+    const dataPath = this.#hasBacklogFiles ? DATA_FILE : undefined;
+    const starting = startNode({ ...conf, dataPath, backlogBytes: this.#archiveBytes ?? conf.backlogBytes }, {
       ...parts,
-      ...this.#hasBacklogFiles ? { backlogFolder: BACKLOG_FOLDER } : { archive: new MemoryArchive(this.#archiveBytes) },
+      ...!this.#hasBacklogFiles && { archive: new MemoryArchive(this.#archiveBytes) },
       files: this.disks[index]?.files ?? foregroundFiles,
       logger: this.logger,
       ...(this.#tracer === undefined ? {} : { tracer: this.#tracer }),

@@ -93,10 +93,10 @@ export class TestNodeView implements NodeView {
       clock,
       (id) => this.open.find((client) => client.id === id),
     );
-    this.auth = { users: protocol.users?.createDirectory(undefined), password: undefined };
+    const auth = this.auth = { users: protocol.users?.createDirectory(undefined), password: undefined };
     const peers = { list: () => [] };
     const shared = {
-      auth: { ...this.auth },
+      auth,
       options: {},
       parts: { protocol },
       peers,

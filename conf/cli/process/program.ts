@@ -35,7 +35,7 @@ import { evenTokens } from "../../../core/ring/even_tokens.ts";
 import { seedVariables } from "../../../gossip/seeds/mod.ts";
 import { openDataFiles } from "../../setup/workers/data_files.ts";
 import type { Conf } from "../../options/schema.ts";
-import { startNode } from "../../setup/library.ts";
+import { startStaticNode } from "../../setup/static_node.ts";
 import { version } from "../../setup/node_options.ts";
 import { onSignal } from "../../setup/process/early_signals.ts";
 import { notifyStarted } from "../../setup/process/systemd.ts";
@@ -189,8 +189,14 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   let pidFile: PidFile | undefined;
   let node: Running | undefined;
   let missedReload = false;
-  const starting = conf.host &&
-    new StartingPort(log, (reason) => void notifyStarted(`waiting to join: ${reason}`, log));
+  const waiting = Promise.withResolvers<void>();
+  const starting = new StartingPort(log, (reason) => {
+    waiting.resolve();
+    void notifyStarted(`waiting to join: ${reason}`, log);
+  });
+  // A static node waits only with a damaged file.
+  if (conf.host === undefined) starting.onWaiting(undefined);
+  else waiting.resolve();
   addEventListener("unload", () => pidFile?.remove());
   addEventListener("unload", () => log.queue.flushAtExit());
   exitOnUnhandledErrors(log);
@@ -202,8 +208,8 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
   handleSignals(releaseMemoryWhenIdle(onSignal, () => node?.node?.insight.countClientWork() ?? 0), log, {
     stop: (code) => {
       if (node !== undefined) return void node.stop();
-      if (starting?.isWaiting) log.notice("stopped: this node was waiting to join");
-      Deno.exit(starting?.isWaiting ? 0 : code);
+      if (starting.isWaiting) log.notice("stopped: this node was waiting to join");
+      Deno.exit(starting.isWaiting ? 0 : code);
     },
     reload: () => node === undefined ? void (missedReload = true) : void reload().catch(() => {}),
     exit: (code) => Deno.exit(code),
@@ -212,7 +218,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     if (flags.pidFile !== undefined) pidFile = PidFile.create(flags.pidFile);
     if (conf.server.kind === "embedded" && conf.server.path !== undefined) readPageCaches();
     const platform = readPlatform();
-    const watchdog = conf.host === undefined || conf.workers > 1 ? undefined : new WatchdogThread({
+    const watchdog = conf.workers > 1 ? undefined : new WatchdogThread({
       log: () => ({ format: log.format, path: flags.output }),
       logger: log,
       proxyOffset: flags.proxyOffset,
@@ -222,8 +228,8 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     for (const notice of [...flags.notices, ...notices]) log.notice(notice);
     for (const warning of warnings) log.warn(warning);
     const inputEnd = flags.stopWithStdin ? endOfInput() : undefined;
-    // A node with `host` may wait for its cluster indefinitely, so it exits at once. Others finish starting first.
-    if (conf.host !== undefined) void inputEnd?.then(() => node ?? Deno.exit(0));
+    // A node may wait for its cluster indefinitely, so it then exits at once. Others finish starting first.
+    void inputEnd?.then(() => waiting.promise).then(() => node ?? Deno.exit(0));
     await log.queue.flush();
     log.queue.isStarting = true;
     node = await start(flags, conf, log, reload, watchdog, starting);
@@ -282,16 +288,16 @@ async function reloadNode(node: Running, read: () => Promise<Conf>, log: Log): P
   }
 }
 
-/** A node with `host` has a `watchdog`, unless it has several workers. */
+/** Workers have their own watchdogs, so `watchdog` is undefined if there are several. */
 async function start(
   flags: Flags,
   conf: Conf,
   log: Log,
   reload: () => Promise<string>,
   watchdog: WatchdogThread | undefined,
-  starting: StartingPort | undefined,
+  starting: StartingPort,
 ): Promise<Running> {
-  if (conf.workers > 1) {
+  if (watchdog === undefined) {
     const { Supervisor } = await import("../../setup/workers/supervisor.ts");
     const supervisor = new Supervisor(conf, log, reload);
     await supervisor.start(flags.options, flags.proxyOffset, starting);
@@ -299,13 +305,13 @@ async function start(
   }
   (await openDataFiles(conf, log)).close();
   const overrides = { logger: log, logLevel: log, reload };
-  if (watchdog !== undefined) {
+  if (conf.host !== undefined) {
     const { JoinedNode } = await import("../../setup/join/joined_node.ts");
     const { thisMachine } = await import("../../setup/join/machine.ts");
     return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset, watchdog, starting));
   }
-  const running = await startNode(conf, overrides);
-  return { ...running, keyCount: running.node.dataStore.keyCount?.() };
+  const running = await startStaticNode(conf, overrides, { watchdog, progress: starting });
+  return Object.assign(running, { keyCount: running.node.dataStore.keyCount?.() });
 }
 
 async function endOfInput(): Promise<void> {

@@ -2,6 +2,7 @@
 import { FlagError, type FlagRow, readArguments, textArgument } from "./getopt.ts";
 import { loadProgramConf, recallForCommand } from "../../options/load.ts";
 import { nodeFileOf } from "../../options/node_file.ts";
+import { exists } from "../../options/text_file.ts";
 import type { Conf } from "../../options/schema.ts";
 import type { CredentialName } from "../../../core/contracts/credential.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
@@ -152,9 +153,10 @@ export async function findConf({ address, confFile, data }: Partial<CommonArgume
       secret: conf.secret && secretsOf(conf.secret, remembered.credentials?.changes)[0],
     };
   }
-  if (data === undefined) return conf;
+  if (data === undefined || confFile !== undefined) return conf;
+  const found = exists(nodeFileOf(data)) ? "is that of a static node, so add its -c FILE" : "doesn't exist";
   throw new FlagError(
-    `--data: expected the file of a node with --host, but ${nodeFileOf(data)} doesn't exist. ` +
+    `--data: expected the file of a node with --host, but ${nodeFileOf(data)} ${found}. ` +
       "If the node is still waiting to join, omit --data",
   );
 }

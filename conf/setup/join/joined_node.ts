@@ -398,6 +398,21 @@ export class JoinedNode implements RunningNode {
       ...ofWorker,
       backlogFolder: this.#loaded.nodeFile && backlogPath(this.#loaded.nodeFile),
       seeds: { name: "seeds", getSeeds: () => Promise.resolve(watcher.seeds) },
+      settingsFile: {
+        ...this.#file,
+        write: (stored) => {
+          this.#file = { ...this.#file, ...stored };
+          this.#parts.useSecrets(secretsOf(conf.secret!, stored.credentials?.changes));
+          // A start that fails leaves the file as it was.
+          if (this.#state.name === "running") this.#write(this.#file);
+        },
+      },
+      damage: {
+        canResync: () => Promise.resolve(how === "admitted" && this.#hasReplicas),
+        onAbandoned: () => void (this.#state.name !== "stopped" && (this.#state = { name: "damaged" })),
+      },
+      links: this.#parts.links,
+      watchdog: this.#machine.watchdog,
       joined: {
         data: {
           cluster: clusterId,
@@ -408,25 +423,12 @@ export class JoinedNode implements RunningNode {
           founders: this.#file.founders,
           check: (map) => this.#checkData(map),
         },
-        settingsFile: {
-          ...this.#file,
-          write: (stored) => {
-            this.#file = { ...this.#file, ...stored };
-            this.#parts.useSecrets(secretsOf(conf.secret!, stored.credentials?.changes));
-            // A start that fails leaves the file as it was.
-            if (this.#state.name === "running") this.#write(this.#file);
-          },
-        },
         needsEmptyDatastore: how === "admitted",
-        resyncsDamage: how === "admitted" && this.#hasReplicas,
         onDataAccepted: (node) =>
           this.#machine.worker?.onDataAccepted(
             this.#assignmentOf(node, conf, { ...this.#file, members: [...members] }),
           ),
-        onDamage: () => void (this.#state.name !== "stopped" && (this.#state = { name: "damaged" })),
         freeStatsPort: () => this.#machine.progress?.close(),
-        links: this.#parts.links,
-        watchdog: this.#machine.watchdog,
         replace: this.replace,
         notices: this.notices,
       },

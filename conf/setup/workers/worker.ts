@@ -11,7 +11,8 @@ import type { Assignment } from "../join/own_workers.ts";
 import type { Overrides, RunningNode } from "../running_node.ts";
 import type { NodeDescription } from "../../../core/ring/topology.ts";
 import type { StartProgress } from "../stats_port.ts";
-import { joinedRoutes, startNode } from "../start_node.ts";
+import { joinedRoutes } from "../start_node.ts";
+import { startStaticNode } from "../static_node.ts";
 import { type Responder, responderOf } from "../../../core/admin/admin_server.ts";
 import { respondPlainly } from "../../../core/admin/workers_port.ts";
 import { decode } from "../../../core/lib/bytes.ts";
@@ -86,11 +87,16 @@ export class Worker implements WorkerCalls {
     this.#folder = start.folder;
     this.#workerCount = conf.workers;
     const supervisor = this.#supervisor;
-    const watchdog = joining &&
-      new WatchdogThread({ log: () => ({ format: "worker" }), logger: this.logger, proxyOffset: joining.proxyOffset });
+    const { logger } = this;
+    const watchdog = new WatchdogThread({
+      log: () => ({ format: "worker" }),
+      logger,
+      proxyOffset: joining?.proxyOffset,
+    });
     await Deno.permissions.revoke({ name: "run" });
-    const joined = this.#joined = joining && await this.#join(start, joining, watchdog!);
-    this.#running = joined ?? await startNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))));
+    const joined = this.#joined = joining && await this.#join(start, joining, watchdog);
+    this.#running = joined ??
+      await startStaticNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))), { watchdog });
     // Exit if the node stops itself. Without `host`, the supervisor restarts the worker, and logs why that fails.
     const { finished, whyStopped } = this.#running;
     finished.then(() => {

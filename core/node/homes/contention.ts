@@ -38,7 +38,6 @@ const LOCK_VALUE = /^(?!0$)[\w:.@#+/=-]{0,100}$/;
 const FLAG = /^(.?|true|yes|ok|lock|locked)$/i;
 
 export interface ContendingNode {
-  readonly options: { readonly data?: { readonly joined?: unknown } | undefined };
   readonly topology: { readonly datacenters: readonly unknown[] };
   readonly homes: { readonly table: HomeTable };
 }
@@ -83,8 +82,7 @@ export class Contention implements UseWatcher {
 
   /** To be called a few times per second. */
   update(now: number): void {
-    const { options, topology } = this.#node;
-    const canHaveHomes = options.data?.joined !== undefined && topology.datacenters.length > 1;
+    const canHaveHomes = this.#node.topology.datacenters.length > 1;
     this.#now = now;
     this.#weight = Math.max(1, 1 - this.samplesLeft / SAMPLES);
     this.samplesLeft = canHaveHomes && this.#codec !== undefined ? SAMPLES : 0;

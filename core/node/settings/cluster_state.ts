@@ -1,13 +1,13 @@
 /**
  * Replicates all state that isn't a key: settings, credentials, users and definitions. Every node has all of it, and
- * stores it in its node file.
+ * stores it in its node file, or else in its cluster map.
  *
  * - A change takes a turn, which needs a majority of its datacenter (turns.ts).
  * - Two nodes compare digests when they connect and after a change, and merge their states if those differ. So a change
  *   reaches the nodes that were down, that join later, or that are in another datacenter.
  * - The protocol's keeper makes the datastore match the definitions.
  *
- * This needs `host` and `Feature.AgreedState`. Other clusters spread changes without a quorum, in reports and
+ * A leaderless cluster, and a static one before `Feature.StaticState`, spread changes without a quorum, in reports and
  * broadcasts, and send changes of definitions straight to the datastores.
  */
 import { isEmbedded } from "../../contracts/datastore.ts";
@@ -23,9 +23,8 @@ import type {
   StoredState,
   Turn,
 } from "../../contracts/cluster_state.ts";
-import { Feature } from "../../contracts/cluster_version.ts";
 import type { Credential } from "../../contracts/credential.ts";
-import { HOME } from "../../contracts/homes.ts";
+import { hasHomes, HOME } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
 import type { Replica } from "../../contracts/replica.ts";
@@ -49,6 +48,8 @@ import { Turns } from "./turns.ts";
 import type { SharedUsers } from "./users.ts";
 
 const CALL_MS = 10_000;
+/** How long a turn waits for a voter to learn the state. It is shorter than the wait for a promise. */
+const LEARN_MS = 1_000;
 
 const noDatastore = new Failure(FailureKind.NotConnected, "Storage", "This node's datastore doesn't answer");
 const tooLarge = new Failure(
@@ -75,7 +76,12 @@ export interface StateParts {
   readonly logger: Logger;
   /** Identifies this process. */
   readonly id: string;
-  readonly version: { allows(feature: number): boolean; hasMemberWithout(feature: number): boolean };
+  /** True if the cluster has agreed on a version in which all its members have the state. */
+  isAllowed(): boolean;
+  /** True if a member is known to lack the state, because of its release or its kind of replication. */
+  hasMemberWithout(): boolean;
+  /** Resolves with true when what `settings.write` has accepted is stored. */
+  flush(): Promise<boolean> | boolean;
   readonly datastore: Pick<Replica, "send" | "up"> & {
     readonly keyCount?: unknown;
     readonly sessions?: number;
@@ -148,8 +154,14 @@ export class ClusterState implements StateChanges {
    * version, because a change that bypassed the state would be undone.
    */
   get isActive(): boolean {
-    if (this.#stage === "unused" && this.#parts.version.allows(Feature.AgreedState)) this.#stage = "learning";
+    if (this.#stage === "unused" && this.#parts.isAllowed() && !this.#parts.hasMemberWithout()) {
+      this.#stage = "learning";
+    }
     return this.#stage !== "unused";
+  }
+  /** True if no member can lack the state any more. Homes and read leases rely on all of them. */
+  get isSettled(): boolean {
+    return this.isActive && this.#parts.isAllowed();
   }
   /** The time for a new change, in Unix ms. */
   get timeOfChange(): number {
@@ -166,6 +178,12 @@ export class ClusterState implements StateChanges {
     const { settings, stored } = this.#parts;
     if (stored !== undefined) settings.users.receive(stored.users, "the node file");
     this.#useHomes();
+  }
+  /** Merges the state in the cluster map. A server may return that after peers have connected. */
+  adopt({ definitions, applied, isComplete }: StoredState): void {
+    if (this.#stage !== "voting") this.#stage = isComplete ? "voting" : "learning";
+    for (const [label, note] of Object.entries(applied)) this.#applied.set(label, note);
+    this.#mergeDefinitions(definitions);
   }
 
   // ---- Homes
@@ -228,7 +246,7 @@ export class ClusterState implements StateChanges {
   // ---- The state, for turns.ts
   get digest(): string {
     const { all, credentials, users } = this.#parts.settings;
-    const changes = [...all, ...credentials!.all].map(({ name, value, at }) => [name, value, at]);
+    const changes = [...all, ...credentials?.all ?? []].map(({ name, value, at }) => [name, value, at]);
     return shortDigestOf(JSON.stringify([changes, users.digest, this.#definitions.digest]));
   }
   get latest(): number {
@@ -241,7 +259,7 @@ export class ClusterState implements StateChanges {
   changesFrom(from: number): Changes {
     const { all: settings, credentials, users } = this.#parts.settings;
     const definitions = this.#definitions.all.filter(({ at }) => at >= from);
-    return { settings, credentials: credentials!.all, users: users.changes, definitions };
+    return { settings, credentials: credentials?.all ?? [], users: users.changes, definitions };
   }
   merge(changes: Changes): void {
     const { settings, onUsersChanged } = this.#parts;
@@ -254,13 +272,16 @@ export class ClusterState implements StateChanges {
   store(): boolean {
     return this.#isStored = this.#parts.settings.write();
   }
+  async isStored(): Promise<boolean> {
+    return (this.#isStored || this.store()) && await this.#parts.flush();
+  }
   applied(): Promise<unknown> {
     return Promise.all([this.#parts.settings.applying, this.#keepDefinitions()]);
   }
 
   // ---- Other nodes
   receive(peer: number, text: string): void {
-    if (this.#stage === "unused" && !this.#hasOlderMember) this.#stage = "learning";
+    if (this.#stage === "unused" && !this.#parts.hasMemberWithout()) this.#stage = "learning";
     if (this.#stage !== "unused") this.#calls.receive(peer, text);
   }
   /** To be called when a connection to or from the peer was replaced. */
@@ -274,9 +295,10 @@ export class ClusterState implements StateChanges {
     if (call.type === "inspect") return { found: await this.#inspect() };
     if (call.type === "homes") {
       this.#mergeDefinitions(call.definitions);
-      return { agrees: this.#isStored || this.store() };
+      return { agrees: await this.isStored() };
     }
     if (call.type === "home" || call.type === "drain") return await this.#parts.answerHome(call);
+    if (call.type === "prepare" && this.#stage === "learning") await this.#learn();
     if (call.type !== "sync") return await this.#turns.answer(call, peer);
     if (call.changes !== undefined) this.merge(call.changes);
     const isEqual = call.digest === this.digest;
@@ -288,6 +310,17 @@ export class ClusterState implements StateChanges {
     for (const node of this.#parts.links.nodes()) {
       if (node.peer !== undefined && node.isUp && !this.#inSync.has(node.peer)) void this.#sync(node, node.peer);
     }
+  }
+  /** Asks the voters whose state this node lacks, so that it can vote on a change that follows its start at once. */
+  async #learn(): Promise<void> {
+    const missing = this.#missingVoters.filter(({ isUp }) => isUp);
+    const answers = await this.#calls.ask(missing, () => ({ type: "sync", digest: this.digest }), () => LEARN_MS);
+    for (const { name, peer } of missing.filter(({ name }) => answers.has(name))) {
+      const { changes } = answers.get(name)!;
+      if (changes !== undefined) this.merge(changes);
+      this.#onMerged(peer!);
+    }
+    this.#updateStage();
   }
   async #sync(node: StateNode, peer: number): Promise<void> {
     this.#inSync.add(peer);
@@ -309,20 +342,25 @@ export class ClusterState implements StateChanges {
   /** A node that starts empty may have voted before. It needs a peer from every majority that it was a part of. */
   #updateStage(): void {
     if (this.#stage !== "learning") return;
-    const others = this.#parts.links.nodes().filter(({ isVoter, peer }) => isVoter && peer !== undefined);
-    const missing = others.filter(({ peer }) => !this.#merged.has(peer!));
-    if (missing.length > 0 && missing.length >= Math.floor((others.length + 1) / 2)) return;
+    const missing = this.#missingVoters;
+    if (missing.length > 0 && missing.length >= Math.floor((this.#otherVoters.length + 1) / 2)) return;
     this.#stage = "voting";
     this.store();
   }
-  get #hasOlderMember(): boolean {
-    return this.#parts.version.hasMemberWithout(Feature.AgreedState);
+  get #otherVoters(): readonly StateNode[] {
+    return this.#parts.links.nodes().filter(({ isVoter, peer }) => isVoter && peer !== undefined);
+  }
+  get #missingVoters(): readonly StateNode[] {
+    return this.#otherVoters.filter(({ peer }) => !this.#merged.has(peer!));
   }
 
   /** To be called a few times per second. */
   update(): void {
     if (!this.isActive) return;
-    if (this.#hasOlderMember && !this.#parts.version.allows(Feature.AgreedState)) return this.#stopUsing();
+    // One member with a wrong option must not end the homes of a cluster that still has its logs.
+    if (this.#parts.hasMemberWithout() && !(this.isSettled && hasHomes(this.#definitions.all))) {
+      return this.#stopUsing();
+    }
     this.#turns.update();
     this.#updateStage();
     if (this.#hasChanged && !this.#turns.isOpen) {
@@ -333,10 +371,14 @@ export class ClusterState implements StateChanges {
     this.#syncAll();
     if (this.#runCount === 0) void this.#keepDefinitions();
   }
-  /** A node of an earlier release has joined. Its changes of definitions go straight to the datastores. */
+  /** A node without the state has joined. Its changes of definitions go straight to the datastores. */
   #stopUsing(): void {
+    const { logger, useHomes } = this.#parts;
+    if (hasHomes(this.#definitions.all)) logger.warn("dropped the rules for homes: the cluster is leaderless now");
+    if (this.#definitions.valuesOf(HOME).size > 0) useHomes([], noticeOf({ type: "homes", definitions: [] }));
     this.#stage = "unused";
     this.#definitions.clear();
+    this.#applied.clear();
     this.#merged.clear();
     this.store();
   }

@@ -86,13 +86,6 @@ export class Credentials implements CredentialSharing {
     this.#proposed.delete(name);
     this.#put(name, value, Math.floor(this.#parts.clock.wall()));
   }
-  /** Returns false if the value is ignored, because it was in use earlier. */
-  propose(name: CredentialName, value: string): boolean {
-    if (!this.#isNew(name, value)) return false;
-    this.#proposed.delete(name);
-    this.#put(name, value);
-    return true;
-  }
 
   /** Merges the changes that a peer has reported. */
   merge(changes: readonly Credential[]): void {

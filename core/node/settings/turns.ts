@@ -54,6 +54,8 @@ export interface TurnParts {
     merge(changes: Changes): void;
     /** Returns false if the changes can't be stored. */
     store(): boolean;
+    /** Resolves with true when the changes that `store` has accepted survive a restart. */
+    isStored(): Promise<boolean>;
     /** Resolves when the datastore has the changes, or doesn't answer. */
     applied(): Promise<unknown>;
   };
@@ -196,7 +198,7 @@ export class Turns {
     const agrees = call.type === "commit" && state.store() && isPromised;
     this.#dequeue(turn);
     if (call.type === "commit") await state.applied();
-    return { agrees };
+    return { agrees: agrees && await state.isStored() };
   }
   #enqueue(turn: string, peer: number | undefined): Promise<boolean> | boolean {
     if (this.#queue.length >= QUEUED_MAX) return false;

@@ -7,8 +7,8 @@
  *     receive, save             a peer has sent such a change
  *     compare                   a peer has different changes: one of the two nodes was unavailable
  *
- * In a cluster that agrees on changes, cluster_state.ts spreads them instead. They are stored in the cluster map, and
- * beside the ACL file.
+ * That is the way of a leaderless cluster, and of a static one before `Feature.StaticState`. In all others,
+ * cluster_state.ts spreads the changes. They are stored in the cluster map, and beside the ACL file.
  */
 import { ChangeKind } from "../../contracts/datastore.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";

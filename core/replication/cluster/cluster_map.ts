@@ -21,6 +21,7 @@ import {
   union,
 } from "valibot";
 import { automaticGroupsSchema, type LearnedGroups, learnedGroupsSchema } from "../../contracts/automatic_groups.ts";
+import { type StoredState, storedStateSchema } from "../../contracts/cluster_state.ts";
 import { BASE_VERSION } from "../../contracts/cluster_version.ts";
 import { usesAutomatic } from "../../contracts/key_groups.ts";
 import { decode, encode } from "../../lib/bytes.ts";
@@ -80,6 +81,8 @@ export interface ClusterMap {
   /** The settings that clients have changed cluster-wide. `users` has their ACL changes (node/settings/user_changes.ts). */
   readonly settings: readonly Setting[];
   readonly users: string;
+  /** The cluster's state, if the node has no node file for it. */
+  readonly state?: StoredState | undefined;
   readonly learned?: LearnedGroups | undefined;
 }
 
@@ -145,8 +148,12 @@ const schema: GenericSchema<unknown, ClusterMap> = object({
   agreement: optional(pipe(storedAgreement, transform(fromStored))),
   settings: settingsSchema,
   users: string(),
+  state: optional(storedStateSchema),
   learned: optional(learnedGroupsSchema),
 });
+
+/** Why a node with rules for homes doesn't start with `replication: leaderless`. */
+export const LEADERLESS_HOMES = "keys have a home, which needs replication: ordered; see dynomite home --undo";
 
 /**
  * The format that makes a release refuse a map which it would misread: 2 with `keep-together` groups, 3 with automatic

@@ -39,7 +39,7 @@ export interface ReplicationOptions {
   readonly copyRate: number | undefined;
   readonly timings: LogTimings;
   /** The option `read_lease`, and when this process had the node's port and files to itself, in monotonic ms. */
-  readonly leases: { readonly startedAt: number; areUsed: boolean };
+  readonly leases: { readonly startedAt: number; areUsed: boolean; areSafe(): boolean };
   readonly sizes: LogSizes;
   /** Memory for clients' requests that wait for their primary, bytes. */
   readonly requestBytesMax: number;

@@ -17,6 +17,7 @@
  */
 import type { LearnedGroups } from "../../contracts/automatic_groups.ts";
 import { describeOutdated, OWN_VERSION } from "../../contracts/cluster_version.ts";
+import { hasHomes } from "../../contracts/homes.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { amount } from "../../lib/amounts.ts";
 import { assert } from "../../lib/assert.ts";
@@ -35,6 +36,7 @@ import {
   isMember,
   isObsolete,
   isOutvoted,
+  LEADERLESS_HOMES,
   needsClusterFile,
   type OwnNode,
   readMap,
@@ -53,12 +55,23 @@ const CHECK_MS = 5_000;
 const MOVED = "the data was stored at {address}, and isn't used until another node of the cluster {cluster} answers; " +
   'to make it a new cluster, set "adopt_data: {id}"';
 
+/** Ties the node file of a static node to its data. */
+export interface DataTie {
+  /** The cluster id for a datastore that has no map. */
+  readonly cluster: string | undefined;
+  /** Returns why the file doesn't belong to the data with this map, or undefined. */
+  check(stored: ClusterMap | undefined): string | undefined;
+  /** Follows the open map. Returns true if the file has to be written. */
+  useMap(map: ClusterMap): boolean;
+}
+
 /** The options that determine whether a node accepts the data that it finds. */
 export interface DataOptions {
   /** The option `adopt_data`: ids of nodes whose data is used as if it had no map. */
   readonly adopted: readonly string[];
   /** The option `lose_keys`: the operator accepts the data loss that joining the cluster causes. */
   readonly losesKeys?: boolean | undefined;
+  readonly tie?: DataTie | undefined;
   /** Set for a node with `host`. */
   readonly joined?: {
     /** The id of the cluster that the node founded or joined; undefined if the cluster has no id yet. */
@@ -204,7 +217,7 @@ export class ClusterMapManager {
   }
   /** Validates the stored map, and opens or refuses the data. The state stays "unread" if the datastore fails. */
   async #open(bytes: Uint8Array): Promise<void> {
-    const { own, adopted, isOrdered, joined } = this.#options;
+    const { own, adopted, isOrdered, joined, tie } = this.#options;
     const { datastore, logger, clock } = this.#parts;
     const stored = readMap(bytes);
     if (bytes.length > 0 && stored === undefined) {
@@ -212,7 +225,7 @@ export class ClusterMapManager {
     }
     const { accepted = OWN_VERSION } = stored?.agreement?.version ?? {};
     if (accepted > OWN_VERSION) return this.#refuse(`this node ${describeOutdated(accepted)}; upgrade it`);
-    const problem = joined?.check(stored);
+    const problem = (joined ?? tie)?.check(stored);
     if (problem !== undefined) return this.#refuse(problem);
     if (stored?.members.length === 0 && joined?.cluster !== undefined && stored.cluster === joined.cluster) {
       return this.#begin({ ...stored, node: { ...stored.node, ...own } }, undefined, bytes);
@@ -221,6 +234,9 @@ export class ClusterMapManager {
       return this.#refuse(
         "keys are kept together, which needs replication: ordered; see dynomite keep-together --undo",
       );
+    }
+    if (!isOrdered && hasHomes(stored?.state?.definitions) && isMember(stored!) && !adopted.includes(stored!.node.id)) {
+      return this.#refuse(LEADERLESS_HOMES);
     }
     if (stored === undefined || !isOrdered || !isMember(stored)) return this.#begin(this.#newMap(), undefined, bytes);
     const mismatch = findMismatch(stored, own);
@@ -261,12 +277,12 @@ export class ClusterMapManager {
     this.#parts.onChange();
   }
   #newMap(): ClusterMap {
-    const { own, joined, isEmbedded } = this.#options;
+    const { own, joined, tie, isEmbedded } = this.#options;
     const { datastore, random } = this.#parts;
     if (datastore?.mapStore === undefined) return emptyMap({ ...own, id: NO_ID });
     const memberId = isEmbedded ? undefined : joined?.memberId;
     const id = memberId === undefined ? randomId(random) : dataOf(memberId);
-    return { ...emptyMap({ ...own, id, memberId }), cluster: joined?.cluster };
+    return { ...emptyMap({ ...own, id, memberId }), cluster: (joined ?? tie)?.cluster };
   }
   /** Validates the map that the datastore holds now. Returns true if the node may use the data. */
   async #admits(bytes: Uint8Array): Promise<boolean> {
@@ -340,9 +356,18 @@ export class ClusterMapManager {
     if (this.#written === before && !await before) this.#store(NO_BYTES);
     return this.#state.name === "open" && await this.#written;
   }
-  /** Stores the settings and users that clients have changed. */
-  useSettings(changes: Pick<ClusterMap, "settings" | "users">): void {
+  /** Stores the settings, users and definitions that clients have changed. */
+  useSettings(changes: Pick<ClusterMap, "settings" | "users" | "state">): void {
     this.#change((map) => ({ ...map, ...changes }));
+  }
+  /** Resolves with true when the datastore has the current map. Repeats a write that has failed. */
+  async flush(): Promise<boolean> {
+    if (!await this.#written) this.#store(NO_BYTES);
+    return this.isOpen && await this.#written;
+  }
+  /** True if the map that was found at the start is known to be the last one that this node wrote. */
+  get wasDurable(): boolean {
+    return this.#parts.datastore?.mapStore?.isDurable === true;
   }
   useLearned(learned: LearnedGroups): void {
     this.#change((map) => ({ ...map, learned }));

@@ -23,7 +23,9 @@ export class Users implements UserDirectory {
   readonly scriptPermissions: ScriptPermissions;
   readonly #context: UserContext;
   readonly #users = new Map<string, User>();
-  #password: string | undefined;
+  /** The passwords of a default user that no file defines, as a rule and as hashes that take precedence. */
+  #passwordRule = "nopass";
+  #keptHashes: readonly string[] = [];
 
   constructor(table: CommandTable, scriptPermissions: ScriptPermissions) {
     this.scriptPermissions = scriptPermissions;
@@ -33,8 +35,8 @@ export class Users implements UserDirectory {
   }
   #createDefault(): User {
     const user = new User(DEFAULT, this.#context);
-    const password = this.#password === undefined ? "nopass" : `>${this.#password}`;
-    for (const rule of ["on", password, "~*", "&*", "+@all"]) user.apply(rule);
+    const passwords = this.#keptHashes.length > 0 ? this.#keptHashes.map((hash) => `#${hash}`) : [this.#passwordRule];
+    for (const rule of ["on", ...passwords, "~*", "&*", "+@all"]) user.apply(rule);
     return user;
   }
 
@@ -45,10 +47,14 @@ export class Users implements UserDirectory {
     const { isEnabled, hashes } = this.default;
     return this.isOpen ? "" : JSON.stringify(isEnabled ? hashes.toSorted() : []);
   }
-  setPassword(password: string | undefined): void {
-    this.#password = password && decodeLatin1(encode(password));
+  setPassword(password: string | undefined, source?: "command"): void {
+    const rule = password === undefined ? "nopass" : `>${decodeLatin1(encode(password))}`;
+    if (source === undefined) [this.#passwordRule, this.#keptHashes] = [rule, []];
     this.default.apply("resetpass");
-    this.default.apply(password === undefined ? "nopass" : `>${this.#password}`);
+    this.default.apply(rule);
+  }
+  keepPasswords(): void {
+    this.#keptHashes = [...this.default.hashes];
   }
   /** `acl-pubsub-default`: whether new users may use all channels. */
   get allowsChannels(): boolean {

@@ -108,7 +108,8 @@ Deno.test("a follower doesn't win with a journal whose writes never reached its 
 });
 
 Deno.test("an election doesn't empty a shard while two killed nodes fetch the keys of their last writes", async () => {
-  await using cluster = await start();
+  // With most seeds, the election begins while they fetch. The loop below asserts that.
+  await using cluster = await start(2);
   const primary = primaryOf(cluster);
   const others = ALL.filter((node) => node !== primary);
   await call(cluster, primary, "delete deleted\r\n");

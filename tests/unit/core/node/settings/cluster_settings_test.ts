@@ -253,11 +253,17 @@ Deno.test("ClusterSettings takes the later of the cluster's password and a chang
   assertEquals(scene.passwords, ["b", "later"]);
 });
 
-Deno.test("ClusterSettings.proposePassword() takes a new password, and undoes a former one", () => {
-  const scene = new Scene({}, { requirepass: "a" }, {});
-  for (const password of ["b", "a"]) {
-    scene.node.users.setPassword(scene.node.auth.password = password);
-    scene.settings.proposePassword(password);
-    assertEquals(scene.passwords, ["b", "b"]);
-  }
+Deno.test("ClusterSettings of a static node stores and reports no password", () => {
+  const { node } = new Scene();
+  let stored: StoredSettings = {};
+  const settings = new ClusterSettings(node, {
+    file: { write: (next) => stored = next },
+    setParameter: () => Promise.resolve(undefined),
+    store() {},
+    tellPeers() {},
+  });
+  settings.configure({}, { requirepass: "hush-1", admin_token: "hush-2" });
+  settings.setPassword("hush-3", "client");
+  assertEquals([node.auth.password, stored.settings?.length], ["hush-3", 1]);
+  assertEquals(JSON.stringify([stored, settings.reported]).includes("hush"), false);
 });

@@ -56,7 +56,7 @@ Deno.test("Credentials leaves each node its own value until the first change", (
 Deno.test("Credentials takes a former value only from a command", () => {
   const cluster = new Cluster("a", "a");
   cluster.nodes[0]!.change(NAME, "b");
-  cluster.nodes[1]!.propose(NAME, "a");
+  cluster.start(1, "a");
   assertEquals(cluster.settle(), "b");
   cluster.nodes[1]!.change(NAME, "a");
   assertEquals(cluster.settle(), "a");
@@ -155,7 +155,6 @@ Deno.test("Credentials repeats its proposal after a change that it has missed, u
     { name: "missed, with the same value", merged: changeTo("b", 100, 100), value: "b" },
     { name: "made after the proposal", merged: changeTo("c", 6000, 6000), value: "c" },
     { name: "after a command", before: (own) => own.change(NAME, "d"), merged: { ...missed, at: 6000 }, value: "c" },
-    { name: "after a relayed command", before: (own) => own.propose(NAME, "d"), merged: missed, value: "c" },
     { name: "after a peer's change", before: (own) => own.merge([changeTo("d", 2, 6000)]), merged: missed, value: "c" },
   ];
   for (const { name, before, merged, value, warns = false } of cases) {
@@ -167,13 +166,17 @@ Deno.test("Credentials repeats its proposal after a change that it has missed, u
   }
 });
 
-Deno.test("Credentials.propose() refuses a value that the node has seen, or that is too long", () => {
+Deno.test("Credentials.configure() ignores a value that the node has seen, or that is too long", () => {
   const { credentials } = startNode({ requirepass: "a" }, { requirepass: "inherited" });
+  const isProposed = (requirepass: string) => {
+    credentials.configure({ requirepass });
+    return credentials.changeOf(NAME)?.value === requirepass;
+  };
   const values = ["a", "inherited", "x".repeat(CREDENTIAL_LENGTH_MAX + 1), "x".repeat(CREDENTIAL_LENGTH_MAX)];
-  assertEquals(values.map((value) => credentials.propose(NAME, value)), [false, false, false, true]);
-  credentials.merge([changeTo("b", 10, 10)]);
-  credentials.merge([changeTo("c", 11, 9)]);
-  assertEquals(credentials.propose(NAME, "b"), false, "a value that no change lists any more");
+  assertEquals(values.map(isProposed), [false, false, false, true]);
+  credentials.merge([changeTo("b", 6000, 6000)]);
+  credentials.merge([changeTo("c", 6001, 5999)]);
+  assertEquals(isProposed("b"), false, "a value that no change lists any more");
 });
 
 Deno.test("Credentials logs each new value, and a configured one that it ignores", () => {

@@ -31,6 +31,7 @@ export class FakeUsers implements UserDirectory {
   setPassword(password: string | undefined): void {
     this.replace("default", `user default ${password ?? ""}`);
   }
+  keepPasswords(): void {}
   replace(name: string, line: string | undefined): string | undefined {
     if (line?.includes("invalid")) return "an invalid rule";
     if (line === undefined) this.#lines.delete(name);
