@@ -21,6 +21,7 @@ export interface JoinOptions {
 
 /**
  * Starts one node, and returns when it accepts clients. With `join`, it waits until its cluster has admitted it.
+ * With a damaged data file, it waits for the other replicas.
  *
  * Throws, with nothing left open, if an option is invalid, an address can't be bound or the data file can't be opened.
  * An unreachable Redis or Memcached server is not an error: connecting is retried. Only the program can start several

@@ -3,6 +3,7 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { type JoinOptions, parseConf, type RunningNode, startNode } from "../../mod.ts";
 import { freeClientPort } from "../support/cluster/real_cluster.ts";
 import { freePort, Program, v8Flags } from "../support/program.ts";
+import { RecordingLogger } from "../support/recording_logger.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";
 
@@ -67,9 +68,10 @@ Deno.test("startNode() names what is wrong with host and its options", async () 
   await assertRejects(() => startNode({ ...valid, options: { copies: "many" } }), Error, "copies: expected");
 });
 
-Deno.test("startNode() resyncs a damaged data file only if the seeds of the other racks are up", async () => {
+Deno.test("startNode() resyncs a damaged data file once the other racks are up", async () => {
   using folder = createFolder();
   const ports = [freePort(), freePort(), freePort()];
+  const logger = new RecordingLogger();
   const start = (i: number) => {
     const pool = {
       datacenter: "dc1",
@@ -81,17 +83,19 @@ Deno.test("startNode() resyncs a damaged data file only if the seeds of the othe
       servers: [`embedded:${folder.path}/${i}.db`],
       write_consistency: "dc_quorum",
     };
-    return startNode(parseConf(JSON.stringify({ pool }), "test").conf, { servesStats: false });
+    return startNode(parseConf(JSON.stringify({ pool }), "test").conf, { servesStats: false, logger });
   };
   const nodes = await Promise.all([0, 1, 2].map(start));
   await until("a write succeeds", async () => await call(nodes[0]!, "SET", "city", "Oslo") === "OK");
   await until("all have the key", () => nodes.every(({ node }) => node.dataStore.keyCount!() === 1));
   await Promise.all(nodes.map((node) => node.stop()));
   Deno.truncateSync(`${folder.path}/0.db`, 200);
-  await assertRejects(() => start(0), Error, "0.db is damaged at offset");
+  const starting = start(0);
+  await until("it waits", () => logger.lines.some((line) => /0\.db is damaged at offset.* waiting for/.test(line)));
+  assertEquals(Deno.statSync(`${folder.path}/0.db`).size, 200);
   await using _second = await start(1);
   await using _third = await start(2);
-  await using first = await start(0);
+  await using first = await starting;
   await until("the key is back", () => first.node.dataStore.keyCount!() === 1);
   assert(Deno.statSync(`${folder.path}/0.db-damaged/1/0.db`).isFile);
 });
