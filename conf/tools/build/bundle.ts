@@ -5,7 +5,7 @@
 import { join } from "node:path";
 import denoJson from "../../../deno.json" with { type: "json" };
 import type { ModuleGraph } from "./bom.ts";
-import { inTemporaryFolder, root, run } from "./checkout.ts";
+import { inTemporaryFolder, root, runWith } from "./checkout.ts";
 
 /** A bundle contains Lua's bytes, so the module that looks for them at startup is replaced by LUA_AS_BYTES. */
 const LUA = new URL("protocols/redis/engine/lua/wasm.js", root).href;
@@ -16,7 +16,9 @@ export default bytes;
 /** Bundles each entry into `output`: `main.ts` becomes `main.js`. Dynamic imports become separate chunks. */
 export function bundle(entries: readonly string[], output: string): Promise<void> {
   return withConfig(async (flags) => {
-    await run(Deno.execPath(), "bundle", ...flags, "--code-splitting", "--outdir", output, ...entries);
+    // `module` selects the builds that packages ship for bundlers. Deno 2.6 miscompiles the other build of tslib.
+    const env = { DENO_CONDITIONS: "module" };
+    await runWith(env, Deno.execPath(), "bundle", ...flags, "--code-splitting", "--outdir", output, ...entries);
   });
 }
 

@@ -3,8 +3,13 @@
 export const root = new URL("../../../", import.meta.url);
 
 /** Runs a program in the checkout. Returns what it wrote to stderr. */
-export async function run(program: string, ...args: string[]): Promise<string> {
-  const { success, stderr } = await new Deno.Command(program, { args, cwd: root }).output();
+export function run(program: string, ...args: string[]): Promise<string> {
+  return runWith({}, program, ...args);
+}
+
+/** Like `run`, with more environment variables. */
+export async function runWith(env: Record<string, string>, program: string, ...args: string[]): Promise<string> {
+  const { success, stderr } = await new Deno.Command(program, { args, env, cwd: root }).output();
   const messages = new TextDecoder().decode(stderr);
   if (!success) throw new Error(`${program} ${args[0]} failed:\n${messages}`);
   return messages;
