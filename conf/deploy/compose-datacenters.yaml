@@ -23,7 +23,7 @@ x-node: &node
     options: { max-size: 10m, max-file: "3" }
 
 x-redis: &redis
-  image: redis:7.4-bookworm
+  image: redis:8.12-trixie
   command: [redis-server, --appendonly, "yes", --maxmemory, 512mb, --maxmemory-policy, noeviction]
   restart: unless-stopped
   mem_limit: 1g
