@@ -189,10 +189,11 @@ export class Cluster {
     if (this.#flags.delete(node)) await Deno.remove(node.files.disk, { recursive: true });
   }
 
-  /** Runs a command, such as `dynomite remove`, as an operator does on the machine of a node with `--host`. */
+  /** Runs a command, such as `dynomite remove`, as an operator does on the machine of a node. */
   async runCommand(node: ClusterNode, words: readonly string[]): Promise<void> {
     this.#throwIfStopped();
-    const args = [...words, "--data", node.files.data, "--timeout", String(STEP_MS)];
+    const own = this.#layout.isStatic ? ["-c", node.files.conf] : ["--data", node.files.data];
+    const args = [...words, ...own, "--timeout", String(STEP_MS)];
     if (this.login !== undefined) args.push("--ca-file", caFileIn(node.files.disk));
     log(node, `$ dynomite ${args.join(" ")}`);
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(STEP_MS)]);

@@ -5,7 +5,7 @@ import { ClusterError } from "../../cluster/plan.ts";
 import type { LocalCommand } from "../../cli/shared/command.ts";
 import { FlagError, type FlagRow, numberArgument } from "../../cli/shared/getopt.ts";
 import { consistency, integer, oneOf, text } from "../../options/value_types.ts";
-import { datacentersLayout } from "./datacenters_layout.ts";
+import { datacentersLayout, staticHomesLayout } from "./datacenters_layout.ts";
 import { formatSeconds } from "./format_time.ts";
 import { canJoin, joinLayout } from "./join_layout.ts";
 import { WORKERS_MAX } from "./ports.ts";
@@ -19,9 +19,11 @@ const layouts = {
   production: productionLayout,
   datacenters: datacentersLayout,
   homes: homesLayout,
+  "static-homes": staticHomesLayout,
   stretched: stretchedLayout,
 };
 type LayoutName = keyof typeof layouts;
+const isStatic = (name: LayoutName | undefined) => name === "datacenters" || name === "static-homes";
 
 export interface TortureFlags {
   readonly minutes: number;
@@ -77,8 +79,8 @@ const flags: readonly FlagRow[] = [
     argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
     doc: "join: a standard cluster. production: the same with host names, TLS for " +
       "clients and a restricted user. datacenters: two datacenters of three racks, from " +
-      "configuration files. homes: three datacenters, whose clients share keys with a home. stretched: three racks in " +
-      "different regions (default: join, if the runtime supports --host)",
+      "configuration files. homes: three datacenters, whose clients share keys with a home. static-homes: " +
+      "datacenters, with such keys. stretched: three racks in different regions (default: join, if the runtime supports --host)",
   },
   {
     long: "nodes-per-rack",
@@ -136,7 +138,7 @@ const flags: readonly FlagRow[] = [
 ];
 
 async function chooseLayout(given: LayoutName | undefined): Promise<LayoutName> {
-  if (given === "datacenters" || await canJoin()) return given ?? "join";
+  if (isStatic(given) || await canJoin()) return given ?? "join";
   const reason = `nodes with --host need Deno 2.9 or later, and this is Deno ${Deno.version.deno}`;
   if (given !== undefined) throw new FlagError(`option --layout: ${reason}; expected datacenters`);
   console.log(`${reason}; using --layout datacenters`);
@@ -152,17 +154,17 @@ export const torture: LocalCommand<TortureFlags> = {
     const { minutes, clients, nodesPerRack, workers, level } = { ...defaults, ...given };
     const { seconds = minutes * 60 } = given;
     const layoutName = await chooseLayout(given.layout);
-    if (redisServer !== undefined && layoutName === "datacenters") {
+    if (redisServer !== undefined && isStatic(layoutName)) {
       throw new FlagError(`option --redis-server: needs a layout with --host, got ${layoutName}`);
     }
-    if (workers > 1 && (layoutName === "datacenters" || redisServer !== undefined)) {
+    if (workers > 1 && (isStatic(layoutName) || redisServer !== undefined)) {
       throw new FlagError("option --workers: needs a layout with --host, without --redis-server");
     }
     const memcached = given.memcached || memcachedServer !== undefined ? { server: memcachedServer } : undefined;
     if (memcached !== undefined) {
       const conflict = Object.entries({
         [`--layout ${layoutName}`]: layoutName !== "join" &&
-          (memcachedServer !== undefined || layoutName === "production" || layoutName === "datacenters"),
+          (memcachedServer !== undefined || layoutName === "production" || isStatic(layoutName)),
         "--redis-server": redisServer !== undefined,
         "--backup, because Memcached has no continuous backup": backup,
         "--workers": workers > 1 && memcachedServer !== undefined,

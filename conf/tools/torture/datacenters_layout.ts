@@ -5,14 +5,16 @@
  *     dc1          |- rack2 killed -|   |- rack1 frozen -|    |- all racks killed -|
  *     dc2       |- rack3 killed, its data deleted -|     |- rack2 isolated -|
  *
- * Faults of the whole cluster are in the first sequence.
+ * Faults of the whole cluster are in the first sequence. With homes, a fourth one moves them between the datacenters.
  */
 import { describeNode } from "../../cluster/files.ts";
 import { planCluster } from "../../cluster/plan.ts";
 import { describeSample } from "../../options/sample.ts";
 import { consistency } from "../../options/value_types.ts";
 import { nameOf } from "../demo/names.ts";
+import { dialectOf } from "./dialect.ts";
 import type { Layout, LayoutOptions } from "./layout.ts";
+import { planMoves } from "./move_home.ts";
 import {
   blackoutCard,
   type Card,
@@ -27,13 +29,28 @@ import {
   withSickNodes,
 } from "./schedule.ts";
 
+const NAMES = ["dc1", "dc2"];
 const RACKS = 3;
 /** In each direction. */
 const DISTANCE_MS = 30;
 const PAUSE_MS = { min: 2_000, max: 5_000 };
 
+/** The same datacenters, whose clients share keys with a home. */
+export function staticHomesLayout(options: LayoutOptions): Layout {
+  const [layout, homes] = [datacentersLayout(options), dialectOf(options).exactPrefixes];
+  return {
+    ...layout,
+    summary: `${layout.summary} with homes`,
+    homes,
+    planFaults: (options) => [
+      ...layout.planFaults(options),
+      ...options.onlySick ? [] : [planMoves(homes, NAMES, options)],
+    ],
+  };
+}
+
 export function datacentersLayout({ level, nodesPerRack }: LayoutOptions): Layout {
-  const datacenters = ["dc1", "dc2"].map((name) => ({ name, racks: RACKS, nodes: nodesPerRack }));
+  const datacenters = NAMES.map((name) => ({ name, racks: RACKS, nodes: nodesPerRack }));
   const nodes = planCluster({ datacenters });
   const racks = [...Map.groupBy(nodes.keys(), (index) => Math.floor(index / nodesPerRack)).values()];
   const [here, there] = [racks.slice(0, RACKS).flat(), racks.slice(RACKS).flat()];
@@ -43,6 +60,7 @@ export function datacentersLayout({ level, nodesPerRack }: LayoutOptions): Layou
     startOrder: [racks.flat()],
     distances: [{ from: here, to: there, effect: DISTANCE_MS }, { from: there, to: here, effect: DISTANCE_MS }],
     copies: racks.length,
+    isStatic: true,
     configure({ index, ports, files }, [first]) {
       const plans = planCluster({
         datacenters,

@@ -40,6 +40,8 @@ export interface Layout extends Pick<LayoutOptions, "redisServer" | "memcached" 
   readonly host?: string;
   /** The credentials, if the ports need any. */
   readonly checklist?: Checklist;
+  /** The nodes have configuration files in place of `--host`. */
+  readonly isStatic?: boolean;
   /** A short description, such as `6 nodes in 2 datacenters`. */
   readonly summary: string;
   /** All nodes, including those that join later. At most `NODES_MAX`. */

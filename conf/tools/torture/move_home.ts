@@ -2,8 +2,10 @@
 import type { Cluster } from "./cluster.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import type { HomeMove } from "./fault.ts";
-import { pick } from "./schedule.ts";
+import { type Card, deckOf, pick, planSequence, type Schedule, type ScheduleOptions } from "./schedule.ts";
 import type { Random } from "../../../core/system/random.ts";
+
+const PAUSE_MS = { min: 1_000, max: 3_000 };
 
 /** Gives the prefixes to the datacenters in turn. */
 export async function setHomes(cluster: Cluster, prefixes: readonly string[]): Promise<void> {
@@ -11,6 +13,21 @@ export async function setHomes(cluster: Cluster, prefixes: readonly string[]): P
   for (const [index, prefix] of prefixes.entries()) {
     await cluster.runCommand(first!, ["home", prefix, datacenters[index % datacenters.length]!]);
   }
+}
+
+/** A sequence that moves each home of `setHomes` to another datacenter in turn. */
+export function planMoves(
+  prefixes: readonly string[],
+  datacenters: readonly string[],
+  options: ScheduleOptions,
+): Schedule[number] {
+  const { random } = options;
+  const homes = prefixes.map((_, index) => index % datacenters.length);
+  const cards = prefixes.map((prefix, index): Card => () => {
+    const home = homes[index] = (homes[index]! + 1 + random.below(datacenters.length - 1)) % datacenters.length;
+    return [{ kind: "move", nodes: [], prefix, datacenter: datacenters[home]! }, 1_000, 1_000];
+  });
+  return planSequence(options, PAUSE_MS, deckOf(cards, random));
 }
 
 export interface MoveContext {

@@ -11,6 +11,7 @@
 import { dialectOf } from "./dialect.ts";
 import { joinLayout } from "./join_layout.ts";
 import type { Layout, LayoutOptions } from "./layout.ts";
+import { planMoves } from "./move_home.ts";
 import {
   blackoutCard,
   type Card,
@@ -30,7 +31,6 @@ export const DISTANCE_MS = 30;
 const REGIONS = ["eu", "us", "ap"] as const;
 const PAUSE_MS = {
   stretched: { min: 500, max: 1_500 },
-  moves: { min: 1_000, max: 3_000 },
   nodes: { min: 4_000, max: 10_000 },
   network: { min: 6_000, max: 14_000 },
   members: { min: 20_000, max: 30_000 },
@@ -126,14 +126,6 @@ function planWithHomes(inEu: number, prefixes: readonly string[], options: Sched
     ...canFreeze ? [(() => [{ kind: "freeze", nodes: [ap] }, 1_000, 4_000]) satisfies Card] : [],
     blackoutCard(all.slice(0, -1), random),
   ], random);
-  const homes = prefixes.map((_, index) => index % REGIONS.length);
-  const moves = deckOf(
-    prefixes.map((prefix, index): Card => () => {
-      const home = homes[index] = (homes[index]! + 1 + random.below(REGIONS.length - 1)) % REGIONS.length;
-      return [{ kind: "move", nodes: [], prefix, datacenter: REGIONS[home]! }, 1_000, 1_000];
-    }),
-    random,
-  );
   const inDatacenters = [eu, us].map((own) =>
     planSequence(options, PAUSE_MS.nodes, withSickNodes(own, options, deckOf(nodeCards(own, all, options), random)))
   );
@@ -141,7 +133,7 @@ function planWithHomes(inEu: number, prefixes: readonly string[], options: Sched
     ...inDatacenters,
     planSequence(options, PAUSE_MS.network, network),
     planSequence(options, PAUSE_MS.members, resizeCard([], extra)),
-    planSequence(options, PAUSE_MS.moves, moves),
+    planMoves(prefixes, REGIONS, options),
   ];
 }
 
