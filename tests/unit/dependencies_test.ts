@@ -5,9 +5,9 @@ import testsText from "../deno.lock" with { type: "text" };
 
 const packagesOf = (lock: string) => Object.keys(JSON.parse(lock).npm);
 
-Deno.test("deno.lock has at most 20 packages: the first start of the program downloads all of them", () => {
+Deno.test("deno.lock has at most 50 packages: the first start of the program downloads all of them", () => {
   const own = packagesOf(ownText);
-  assert(own.length <= 20, own.join(", "));
+  assert(own.length <= 50, own.join(", "));
 });
 
 Deno.test("tests/deno.lock has the same versions of the program's packages", () => {

@@ -23,3 +23,9 @@ export async function inTemporaryFolder<T>(step: (folder: string) => Promise<T>)
     await Deno.remove(folder, { recursive: true });
   }
 }
+
+/**
+ * The command for `deno pack` and `deno publish`. Later releases hand both to a version of the jsr CLI that not every
+ * npm registry has, and installing from a git URL must work with any.
+ */
+export const PACKING_DENO: readonly [string, ...string[]] = ["npx", "-y", "deno@2.9.6"];

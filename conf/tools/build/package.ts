@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startEnvironment, startFlags, unstableFlags } from "../../setup/process/start_task.ts";
 import { bundle } from "./bundle.ts";
-import { inTemporaryFolder, root, run } from "./checkout.ts";
+import { inTemporaryFolder, PACKING_DENO, root, run } from "./checkout.ts";
 
 const output = fileURLToPath(new URL("dist/package", root));
 
@@ -32,7 +32,7 @@ export async function buildPackage(): Promise<string> {
 /** Takes the type declarations from `deno pack`, because `deno bundle --declaration` fails on text imports. */
 async function writeTypes(work: string): Promise<void> {
   const archive = join(work, "package.tgz");
-  const messages = await run(Deno.execPath(), "pack", "--allow-dirty", "--no-source-maps", "--output", archive);
+  const messages = await run(...PACKING_DENO, "pack", "--allow-dirty", "--no-source-maps", "--output", archive);
   // If an exported type isn't explicit, `deno pack` succeeds but writes no declarations.
   if (messages.includes("slow-type")) throw new Error(`deno pack wrote no types:\n${messages}`);
   await run("tar", "-xzf", archive, "-C", work);
