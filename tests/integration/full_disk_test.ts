@@ -49,6 +49,8 @@ const ready = async (node: TestNode) => {
   const response = await fetch(`${node.statsUrl}/readyz`);
   return `${response.status} ${(await response.text()).trim()}`;
 };
+/** A single node passes `/readyz` despite its problem, as long as it serves reads. */
+const problemOf = (node: TestNode) => node.running.node.insight.whyNotReady();
 const diskFullMetric = async (node: TestNode) =>
   /^dynomite_server_disk_full (\d)$/m.exec(await (await fetch(`${node.statsUrl}/metrics`)).text())?.[1];
 
@@ -65,7 +67,8 @@ testOnSmallDisk("a full disk can be emptied with every command that frees space"
 
   const count = await fillWithKeys(client, "k");
   assertGreater(count, 100);
-  assertMatch(await ready(node), /^503 the datastore embedded can't serve writes: .*the disk of this node is full/);
+  assertMatch(problemOf(node)!, /^the datastore embedded can't serve writes: .*the disk of this node is full/);
+  assertEquals(await ready(node), "200 OK");
   assertEquals(await diskFullMetric(node), "1");
   for (
     const [command, expected] of [
@@ -108,7 +111,7 @@ testOnSmallDisk("a full disk can be emptied with every command that frees space"
   assertEquals((await client.call("FLUSHALL")).text, "OK");
   assertEquals((await client.call("SET", "k", VALUE)).text, "OK");
   await until("the space is returned to the disk", () => Deno.statSync(`${disk.path}/node.db`).size < 1_000_000);
-  await until("the node is ready", async () => await ready(node) === "200 OK");
+  await until("the problem is gone", () => problemOf(node) === undefined);
   assertEquals(await diskFullMetric(node), "0");
   const lines = logger.lines.filter((line) => line.includes("disk"));
   assertEquals(lines.length, 2, lines.join("\n"));
@@ -201,7 +204,7 @@ testOnSmallDisk(
   },
 );
 
-Deno.test("a node whose data file is deleted isn't ready until BGREWRITEAOF has written it again", async () => {
+Deno.test("a node whose data file is deleted refuses writes until BGREWRITEAOF has written it again", async () => {
   const folder = await Deno.makeTempDir({ prefix: "dynomite_deleted_" });
   try {
     const path = `${folder}/node.db`;
@@ -212,11 +215,11 @@ Deno.test("a node whose data file is deleted isn't ready until BGREWRITEAOF has 
       for (let i = 0; i < 100; i++) await client.call("SET", `k${i}`, i);
       await until("the node is ready", async () => await ready(node) === "200 OK");
       await Deno.remove(path);
-      await until("the node isn't ready", async () => (await ready(node)).startsWith("503"));
+      await until("the node has a problem", () => problemOf(node) !== undefined);
       assertMatch((await client.call("SET", "k0", "new")).text, /^MISCONF .*node\.db was deleted or replaced/);
       assertEquals((await client.call("GET", "k0")).text, "0");
       assertMatch((await client.call("BGREWRITEAOF")).text, /started/);
-      await until("the node is ready again", async () => await ready(node) === "200 OK");
+      await until("the problem is gone", () => problemOf(node) === undefined);
       assertEquals((await client.call("SET", "k0", "new")).text, "OK");
     }
     await using node = await startEmbeddedNode({ server });
