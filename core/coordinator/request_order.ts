@@ -24,6 +24,12 @@ function mayUseAnyKey({ command }: Request): boolean {
   return command.scripts !== undefined || command.byPrimary === "transaction";
 }
 
+/** True for a read that names its keys, and leaves no entry in a log. */
+function isPlainRead({ command: { access, routing, scripts, byPrimary }, isRecorded }: Request): boolean {
+  return access === Access.Read && routing !== Routing.AllNodes && scripts === undefined && byPrimary === undefined &&
+    !isRecorded;
+}
+
 /** Learns which keys the pipelines of clients combine. */
 export interface PipelineSampler {
   /** Called with each write, borrowed. `order` is that of its client. */
@@ -145,6 +151,7 @@ export class RequestOrder {
     if (cluster.logs.length > 0) {
       request.followsWrite = order.hasWrite || (cluster.readsAtPrimaries !== undefined && !isRemote);
       request.isRecorded = order.records(isWrite);
+      request.precedence = order.begin(isPlainRead(request));
     }
     if (!isWrite) return;
     if (request.scope === Scope.Ring) this.#sampler?.onWrite(request, order);

@@ -3,7 +3,7 @@
  * which are deterministic: a successful `SET k v NX` is logged as `SET k v`.
  */
 import { NO_BYTES, sliceBytes } from "../lib/bytes.ts";
-import type { Request } from "../pipeline/request.ts";
+import type { Precedence, Request } from "../pipeline/request.ts";
 
 /** The epoch and position at which an entry was first logged. It never changes. */
 export interface EntryId {
@@ -67,6 +67,8 @@ export interface ClientCommand {
   readonly request?: Request | undefined;
   /** A read that any replica with the same data can answer. */
   readonly isRepeatable?: boolean;
+  /** Only a batched read keeps it. */
+  readonly precedence?: Precedence;
   /** The primary logs its reply even if it changes nothing (pending_order.ts). */
   readonly isRecorded?: boolean;
   /**

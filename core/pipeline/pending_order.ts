@@ -27,7 +27,7 @@
  */
 import type { RingBuffer } from "../lib/ring_buffer.ts";
 import type { ReplySink } from "./reply.ts";
-import type { Request } from "./request.ts";
+import { Precedence, type Request } from "./request.ts";
 
 /** Stands for no request. */
 const NONE = -1;
@@ -68,6 +68,8 @@ export class PendingOrder {
   readonly #ring: RingBuffer;
   /** Number of the last write. */
   #write = NONE;
+  /** Number of the last request that isn't a plain read. */
+  #other = NONE;
   /** Number of the last message that was sent to other nodes. */
   #message = NONE;
   #writeOwner: object | undefined;
@@ -110,6 +112,12 @@ export class PendingOrder {
     return this.#isPending(this.#read);
   }
 
+  /** Notes the next request, and returns what it follows. */
+  begin(isPlainRead: boolean): Precedence {
+    if (!isPlainRead) this.#other = this.#ring.nextNumber;
+    else if (this.#ring.count === 0) return Precedence.First;
+    return isPlainRead && !this.#isPending(this.#other) ? Precedence.AfterReads : Precedence.AfterOthers;
+  }
   /** Marks the next request as a write. `owner` is the owner of its keys, if there is only one and it is known. */
   beginWrite(owner?: object): void {
     this.#write = this.#ring.nextNumber;

@@ -99,6 +99,17 @@ export const Span = {
 } as const;
 export type Span = typeof Span[keyof typeof Span];
 
+/** What a plain read follows among the pending requests of its client. Its reply mustn't be decided before theirs. */
+export const Precedence = {
+  /** Anything, or the request is no plain read. */
+  AfterOthers: 0,
+  /** Only plain reads. */
+  AfterReads: 1,
+  /** Nothing. */
+  First: 2,
+} as const;
+export type Precedence = typeof Precedence[keyof typeof Precedence];
+
 /** One row of a protocol's command table. */
 export interface Command {
   /** The name in lower case; that of a subcommand is `container|sub`, e.g. `object|encoding`. */
@@ -230,6 +241,7 @@ export class Request {
   sender = "";
   /** A read has to go to the primary: a write of its client is pending, or keys may be locked there. */
   followsWrite = false;
+  precedence: Precedence = Precedence.AfterOthers;
   /** The primary logs its reply even if it changes nothing (pending_order.ts). */
   isRecorded = false;
   /**
@@ -289,6 +301,7 @@ export class Request {
     this.affinity = other.affinity;
     this.sender = other.sender;
     this.followsWrite = other.followsWrite;
+    this.precedence = other.precedence;
     this.isRecorded = other.isRecorded;
     this.scope = other.scope;
     this.failsIfDeferred = other.failsIfDeferred;

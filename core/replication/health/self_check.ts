@@ -115,5 +115,13 @@ function waitsBetween(first: Sample, last: Sample) {
   const waitedMs = writes > 0 ? last.disk!.waitedMs - first.disk!.waitedMs : 0;
   const stalledPercent = 100 * Math.max(0, last.stalledMs - first.stalledMs - waitedMs) /
     Math.max(1, last.now - first.now);
-  return { diskMs: writes > 0 ? waitedMs / writes : undefined, stalledPercent };
+  const syncMs = syncMsBetween(first, last);
+  return { diskMs: writes > 0 ? waitedMs / writes + (syncMs ?? 0) : syncMs, stalledPercent };
+}
+/** The time of an fsync in the background. The process notices its end only when it runs, and has nothing else to do. */
+function syncMsBetween(first: Sample, last: Sample): number | undefined {
+  const [from, to] = [first.disk?.awaitedSyncs, last.disk?.awaitedSyncs];
+  if (from === undefined || to === undefined || from.count === to.count) return undefined;
+  const busyMs = last.cpuMs - first.cpuMs + last.stalledMs - first.stalledMs;
+  return Math.max(0, to.ms - from.ms - busyMs) / (to.count - from.count);
 }

@@ -5,11 +5,10 @@
  *
  *     request      flags | database, reply format (if not 0) | condition (if any) | length | frame
  *     flags        level (2 bits) | is a write | has database and reply format | its node can repeat it | is recorded
- *                  | has a condition
+ *                  | has a condition | is a read that may overtake
+ *
+ * With the last flag, "is a write" means that the read follows others. To 0.7, it is a write that changes nothing.
  */
-import { type BinaryReader, integer, list } from "../../lib/binary_codec.ts";
-import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
-import type { Consistency } from "../../pipeline/consistency.ts";
 import {
   type ClientCommand,
   clientOf,
@@ -18,7 +17,10 @@ import {
   type KeyName,
   type ReadCondition,
 } from "../../effects/effect.ts";
-import { Access, type Request } from "../../pipeline/request.ts";
+import { type BinaryReader, integer, list } from "../../lib/binary_codec.ts";
+import { type ByteWriter, NO_BYTES } from "../../lib/bytes.ts";
+import type { Consistency } from "../../pipeline/consistency.ts";
+import { Access, Precedence, type Request } from "../../pipeline/request.ts";
 import type { LogRequest } from "./messages.ts";
 
 const LEVEL = 3;
@@ -28,18 +30,21 @@ const REPEATABLE = 16;
 /** The reply is logged even if the command changes nothing. */
 const RECORDED = 32;
 const CONDITION = 64;
+const OVERTAKES = 128;
+/** By `Precedence`. */
+const PRECEDENCE_FLAGS = [0, OVERTAKES | WRITE, OVERTAKES];
 const hashes = list(integer);
 const NO_KEYS: readonly KeyName[] = [];
 
 /** Encodes a request. `isRepeatable` marks a read that the sender's own replica could serve, too. */
 export function writeBatchedRequest(
-  { kind, bytes, start, end, database, replyFormat, isRecorded, condition }: ClientCommand,
+  { kind, bytes, start, end, database, replyFormat, isRecorded, condition, precedence = 0 }: ClientCommand,
   level: Consistency,
   isRepeatable: boolean,
   out: ByteWriter,
 ): void {
   const hasSettings = database !== 0 || replyFormat !== 0;
-  const use = kind === CommandKind.Write ? WRITE : isRepeatable ? REPEATABLE : 0;
+  const use = kind === CommandKind.Write ? WRITE : PRECEDENCE_FLAGS[precedence]! | (isRepeatable ? REPEATABLE : 0);
   out.byte(level | use | (hasSettings ? SETTINGS : 0) | (isRecorded ? RECORDED : 0) | (condition ? CONDITION : 0));
   if (hasSettings) {
     integer.write(database, out);
@@ -62,6 +67,7 @@ export class BorrowedCommand implements ClientCommand {
   kind: CommandKind = CommandKind.Read;
   request: Request | undefined = undefined;
   isRepeatable = false;
+  precedence: Precedence = Precedence.AfterOthers;
   isRecorded = false;
   client: number | undefined = undefined;
   sender: string | undefined = undefined;
@@ -85,6 +91,8 @@ export class BorrowedCommand implements ClientCommand {
     const { scripts, byPrimary, cursorArg } = request.command;
     this.isRepeatable = this.kind === CommandKind.Read && scripts === undefined && byPrimary === undefined &&
       cursorArg === undefined && !request.isRecorded && !request.mayBeSlow && condition === undefined;
+    const mayOvertake = this.kind === CommandKind.Read && condition === undefined;
+    this.precedence = mayOvertake ? request.precedence : Precedence.AfterOthers;
     this.isRecorded = request.isRecorded;
     this.client = clientOf(request);
     this.sender = request.sender;
@@ -125,6 +133,7 @@ export class BatchedRequest implements LogRequest {
     command.kind = source.kind;
     command.request = source.request;
     command.isRepeatable = false;
+    command.precedence = source.precedence ?? Precedence.AfterOthers;
     command.isRecorded = source.isRecorded === true;
     command.client = source.client;
     command.sender = source.sender;
@@ -143,7 +152,13 @@ export class BatchedRequest implements LogRequest {
     this.id.number = number;
     const flags = input.byte();
     this.level = (flags & LEVEL) as Consistency;
-    command.kind = (flags & WRITE) === 0 ? CommandKind.Read : CommandKind.Write;
+    const use = flags & (OVERTAKES | WRITE);
+    command.kind = use === WRITE ? CommandKind.Write : CommandKind.Read;
+    command.precedence = use < OVERTAKES
+      ? Precedence.AfterOthers
+      : use === OVERTAKES
+      ? Precedence.First
+      : Precedence.AfterReads;
     command.request = undefined;
     command.isRepeatable = (flags & REPEATABLE) !== 0;
     command.isRecorded = (flags & RECORDED) !== 0;
@@ -165,6 +180,7 @@ export class BatchedRequest implements LogRequest {
     this.level = level;
     this.command.kind = command.kind;
     this.command.isRepeatable = false;
+    this.command.precedence = command.precedence;
     this.command.isRecorded = command.isRecorded;
     this.command.client = command.client;
     this.command.condition = command.condition;
@@ -178,6 +194,7 @@ export class BatchedRequest implements LogRequest {
     kept.level = this.level;
     Object.assign(kept.id, this.id);
     Object.assign(kept.command, copyCommand(this.command));
+    kept.command.precedence = this.command.precedence;
     kept.command.isRecorded = this.command.isRecorded;
     kept.command.condition = this.command.condition;
     return kept;

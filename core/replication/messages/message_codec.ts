@@ -188,6 +188,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     isUnfit: added(flag),
     room: added(integer),
     memory: added(struct<MemoryStatus>({ evictsAt: integer, shardBytes: integer, overflowBytes: integer })),
+    counts: added(list(integer)),
   },
   request: attempt,
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },

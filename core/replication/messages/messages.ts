@@ -243,6 +243,8 @@ export type Message =
     readonly room: number | undefined;
     /** Undefined if all its fields would be 0. */
     readonly memory?: MemoryStatus | undefined;
+    /** What the sender has heard of each replica (replica/follower/witnesses.ts). Undefined without a data file. */
+    readonly counts?: readonly number[] | undefined;
   }
   | RequestAttempt & { readonly type: "request" }
   /**
@@ -312,6 +314,7 @@ export type Message =
     readonly round: number;
     /**
      * True if the primary is waiting for the `ack`. Otherwise the follower acknowledges once per heartbeat interval.
+     * The `ack` of a message with entries waits for their fsync.
      */
     readonly isAwaited: boolean;
   }
@@ -335,7 +338,7 @@ export type Message =
    * vote, and reads from its own replica as of the primary's wall-clock time `at`.
    */
   | { readonly type: "readOwn"; readonly id: RequestId; readonly end: EntryId; readonly at: number }
-  /** A follower acknowledges the log up to `end`. Sent at most once per tick. */
+  /** A follower acknowledges `round`, and its log as far as that is durable. Sent at most once per tick. */
   | {
     readonly type: "ack";
     readonly epoch: number;

@@ -44,7 +44,7 @@ function mayHaveTransactions({ node, isPrimary, primary, known: { live } }: LogR
 function isDelivered({ node, log, replicaSet, primary: { followers }, datacenters }: LogReplica, ending: Ending) {
   const { replicas, remote } = replicaSet;
   const needed = membersOf(replicaSet).filter((peer) => ending.needs(peer, !replicas.includes(peer)));
-  const haveEntries = needed.every((peer) => peer === node.self || followers.hasLog(peer));
+  const haveEntries = needed.every((peer) => peer === node.self ? log.durableEnd === log.end : followers.hasLog(peer));
   if (!haveEntries) followers.requestRound();
   const others = new Set(remote.filter(({ peer }) => ending.needs(peer, false)).map(({ datacenter }) => datacenter));
   if (ending.isForced) datacenters.shipping.declareFinal();

@@ -23,26 +23,27 @@ import type { KeyName } from "../../effects/effect.ts";
 import type { ReplicaDatastore } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import { majority } from "../../pipeline/consistency.ts";
-import { CatchUp } from "./follower/catch_up.ts";
-import { Datacenters } from "./datacenters/datacenters.ts";
-import { Election } from "./follower/election.ts";
+import { type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
+import type { BacklogFiles } from "../log/backlog_files.ts";
+import type { LogMemory } from "../log/log_memory.ts";
+import { StoredLog } from "../log/stored_log.ts";
+import type { Message } from "../messages/messages.ts";
 import { GuardedLink } from "./base/guarded_link.ts";
-import { DiskRoom } from "./primary/disk_room.ts";
-import { Follower } from "./follower/follower.ts";
 import type { KnownPrimary } from "./base/known_primary.ts";
 import { LeasePromise } from "./base/lease_promise.ts";
 import { LocalReads } from "./base/local_reads.ts";
-import type { BacklogFiles } from "../log/backlog_files.ts";
-import type { LogMemory } from "../log/log_memory.ts";
 import type { LogNode } from "./base/log_node.ts";
-import { type LogReplicaSet, membersOf } from "../cluster/log_types.ts";
-import { ShardMemory } from "./eviction/shard_memory.ts";
-import type { Message } from "../messages/messages.ts";
-import { StoredLog } from "../log/stored_log.ts";
-import { Primary } from "./primary/primary.ts";
 import { RequestSources } from "./base/request_sources.ts";
 import { Role, RoleKind } from "./base/role.ts";
 import type { ReplicaCoordinator, ReplicaMessages, SharedReplica } from "./base/shared.ts";
+import { Datacenters } from "./datacenters/datacenters.ts";
+import { ShardMemory } from "./eviction/shard_memory.ts";
+import { CatchUp } from "./follower/catch_up.ts";
+import { Election } from "./follower/election.ts";
+import { Follower } from "./follower/follower.ts";
+import { Witnesses } from "./follower/witnesses.ts";
+import { DiskRoom } from "./primary/disk_room.ts";
+import { Primary } from "./primary/primary.ts";
 
 /** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;
@@ -67,6 +68,7 @@ export class LogReplica implements SharedReplica {
   readonly catchUp: CatchUp = new CatchUp(this);
   readonly leasePromise: LeasePromise = new LeasePromise(this);
   readonly reads: LocalReads = new LocalReads(this);
+  readonly witnesses: Witnesses;
   readonly datacenters: Datacenters;
 
   readonly role: Role = new Role();
@@ -81,6 +83,8 @@ export class LogReplica implements SharedReplica {
   /** Peers that don't know the current status. */
   #statusIsDueTo: readonly number[] = [];
   #flushIsDue = false;
+  /** The log's `durableEnd` at the last call of `synced`. */
+  #durableEnd = 0;
   /**
    * True after a restart, which can lose the server's last notifications of expired keys. Catching up with a primary
    * repairs that.
@@ -110,6 +114,7 @@ export class LogReplica implements SharedReplica {
     this.coordinator = coordinator;
     this.sources = new RequestSources(replicaSet.replicas, node.sizes.moves);
     this.known = coordinator.known;
+    this.witnesses = new Witnesses(this);
     this.datacenters = new Datacenters(this);
     this.#mayLackEvents = this.#hasServerData;
     node.timestamps.observe(this.log.baseAtEnd.timestamp);
@@ -175,6 +180,14 @@ export class LogReplica implements SharedReplica {
       if (this.replicaSet.remote.length > 0) this.datacenters.flush();
     } else this.follower.flush();
   }
+  /** Called when the datastore may have finished an fsync. */
+  synced(): void {
+    const { durableEnd, awaitsSyncs } = this.log;
+    if (durableEnd === this.#durableEnd || !awaitsSyncs) return;
+    this.#durableEnd = durableEnd;
+    if (this.isPrimary) this.primary.onProgress();
+    this.scheduleFlush();
+  }
   primaryChanged(): void {
     const remote = new Set([...this.replicaSet.remote.map(({ peer }) => peer), ...this.node.guests]);
     this.#statusIsDueTo = [...this.node.peers, ...remote];
@@ -195,7 +208,8 @@ export class LogReplica implements SharedReplica {
     const primary = this.isPrimary ? { epoch, isDegraded, isConsistent, epochs } : undefined;
     const isUnfit = this.#wasReportedUnfit = this.isUnfit;
     const memory = this.memory?.status;
-    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room: this.room.reported, memory });
+    const [room, counts] = [this.room.reported, this.witnesses.reported];
+    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room, memory, counts });
   }
 
   noteFull(): void {
@@ -234,6 +248,7 @@ export class LogReplica implements SharedReplica {
     this.coordinator.vote.retry();
     if (this.node.isDatastoreDown) return;
     this.log.releaseShared();
+    this.witnesses.tick();
     this.datacenters.watch();
     if (this.#mayLackEvents && (this.isPrimary || this.role.kind === RoleKind.Follower)) {
       this.#mayLackEvents = false;

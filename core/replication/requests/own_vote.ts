@@ -1,7 +1,7 @@
 /**
  * Completes a quorum with the vote of this node's own replica. If the coordinator is a follower whose vote completes
  * the majority, the primary replies without waiting for its acknowledgement, which saves a round trip. The log entry
- * arrives before the reply, on the same link, but may have to wait for the datastore.
+ * arrives before the reply, on the same link, but may have to wait for the datastore, or for its fsync.
  *
  * For example, with three replicas, the primary and this node's replica are a majority. The primary sends the entry and
  * the reply together, and this node passes the reply to its client once its own replica has the entry.
@@ -45,11 +45,12 @@ export class OwnVote {
     else if (!this.#mayGetEntry(vote!)) fail();
     else this.#waiting.push({ vote: vote!, deadline: this.#node.now + this.#node.timings.requestTimeout, use, fail });
   }
-  #mayGetEntry({ epoch }: EntryId): boolean {
+  #mayGetEntry({ epoch, position }: EntryId): boolean {
     const { replica } = this.#owner;
-    return replica?.role.joinedEpoch === epoch && replica.datastore.isDeferring;
+    if (replica?.role.joinedEpoch !== epoch) return false;
+    return replica.datastore.isDeferring || (position <= replica.log.end && position > replica.follower.end);
   }
-  /** Called when this replica has received entries, and every heartbeat interval. */
+  /** Called when this replica has received or fsynced entries, and every heartbeat interval. */
   retry(): void {
     if (this.#waiting.length === 0) return;
     const replies = this.#waiting;

@@ -28,9 +28,10 @@ export class ReplicaStatuses {
   receive(from: number, status: Status): void {
     this.#statuses.set(from, status);
     this.isRoomLimited = this.#statuses.values().some(({ room }) => room !== undefined);
+    const { replica } = this.#coordinator;
+    replica?.witnesses.onStatus(from, status);
     this.consider(from);
     // A peer that has lost its state needs to know this replica's promised epoch, and may have missed the last status.
-    const { replica } = this.#coordinator;
     if (!status.canVote && replica?.log.canVote === true && replica.peers.includes(from)) replica.sendStatus(from);
   }
   /**

@@ -236,6 +236,12 @@ export class RunningLogs implements Flushable {
     }
     this.#checkDatastore();
   }
+  /** To be called when the datastore has finished an fsync. */
+  synced(): void {
+    if (this.isStopped) return;
+    this.wake();
+    for (const replica of this.table.replicas) replica.synced();
+  }
   readonly #after = (ms: number, task: () => void): void => {
     if (this.isStopped) return;
     const cancel = this.#options.clock.after(ms, () => {

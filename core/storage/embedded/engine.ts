@@ -1,4 +1,7 @@
+import type { RequestGuard } from "../../contracts/request_guard.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
+import type { Protocol } from "../../frontend/protocol.ts";
+import { Access, KeyList, type Request, Routing } from "../../pipeline/request.ts";
 import type { KeyCosts } from "../../stats/key_costs.ts";
 import { LatencySpikes } from "../../stats/latency_spikes.ts";
 import type { Clock } from "../../system/clock.ts";
@@ -7,25 +10,25 @@ import type { FileSystem } from "../../system/file_system.ts";
 import { type Logger, messageOf, silentLogger } from "../../system/logger.ts";
 import type { Random } from "../../system/random.ts";
 import { Items } from "./data_types/items.ts";
-import type { Synchronous } from "./file/batch_writer.ts";
-import { Libraries } from "./libraries.ts";
 import { Dataset } from "./dataset.ts";
 import { Defragmentation } from "./defragmentation.ts";
 import { Eviction, type SoftLimit } from "./eviction.ts";
 import { Expiry } from "./expiry.ts";
+import type { Synchronous } from "./file/batch_writer.ts";
 import { ChangeBuffer } from "./file/change_buffer.ts";
 import { EngineFile } from "./file/engine_file.ts";
 import { NodeChanges } from "./file/node_changes.ts";
 import type { KeyspaceParts } from "./keyspace.ts";
 import { STAGING_DATABASE, ValueReaders } from "./large/value_readers.ts";
 import { LazyRemoval } from "./lazy_removal.ts";
+import { Libraries } from "./libraries.ts";
 import { Arena } from "./memory/arena.ts";
+import { hashOf } from "./memory/hash.ts";
 import { KeyRecords } from "./memory/key_records.ts";
 import { Usage } from "./memory/usage.ts";
 import { EngineSettings, type EvictionPolicy } from "./settings.ts";
 import { UndoLog } from "./undo_log.ts";
 import { Watches } from "./watches.ts";
-import type { RequestGuard } from "../../contracts/request_guard.ts";
 
 /** The path of an engine without a file. */
 export const IN_MEMORY = ":memory:";
@@ -62,6 +65,8 @@ export function unusableFile(path: string, cause: unknown): Error {
  *     const engine = new Engine({ path: ":memory:", clock: new SystemClock(), random: systemRandom() });
  *     engine.dataset(0).strings.get(key);
  */
+const readKeys = new KeyList();
+
 export class Engine {
   /** Counts the ranges whose keys were removed here and still exist elsewhere: for a resync, or after a ring change. */
   discardedRanges = 0;
@@ -236,7 +241,7 @@ export class Engine {
   // ---- The file
   /** When SAVE or BGSAVE last succeeded, or else the engine started, in Unix ms. */
   get savedAt(): number {
-    return this.file?.syncs.savedAt ?? this.#startedAt;
+    return this.file?.saves.savedAt ?? this.#startedAt;
   }
   /** Commands that add data must be refused: the disk is full, or fails (`file.condition.problem`). */
   get isFull(): boolean {
@@ -264,6 +269,20 @@ export class Engine {
   /** There are changes that `commit` has to write. */
   get hasChanges(): boolean {
     return this.file !== undefined && this.file.writer.hasChanges;
+  }
+  /** With a file: an fsync that covers every change which the read can see. Infinity if it may see any. */
+  syncOf(read: Request, protocol: Pick<Protocol, "findKeys">): number {
+    const { access, routing, scripts, byPrimary } = read.command;
+    if (access !== Access.Read || routing === Routing.AllNodes || scripts || byPrimary) return Infinity;
+    readKeys.clear();
+    protocol.findKeys(read, readKeys);
+    if (readKeys.count === 0 || !readKeys.complete) return Infinity;
+    let sync = 0;
+    for (let i = 0; i < readKeys.count; i++) {
+      const arg = readKeys.args[i]!;
+      sync = Math.max(sync, this.changes.keys.syncOf(hashOf(read.bytes, read.argStart(arg), read.argEnd(arg))));
+    }
+    return sync;
   }
   /** Ends a tick: writes its changes to the file. If that throws, they stay buffered for the next commit. */
   commit(): void {

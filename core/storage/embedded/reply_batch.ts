@@ -18,6 +18,8 @@ export class ReplyBatch {
   readonly failures: (Failure | undefined)[] = [];
   /** True for a write command. */
   readonly isWrite: boolean[] = [];
+  /** True for a read that depends on no pending fsync. */
+  readonly isSynced: boolean[] = [];
   /** When each request was sent, in monotonic ms. */
   readonly sentAt: number[] = [];
   /** Size of the requests. */

@@ -98,6 +98,9 @@ class ItemReplica extends EngineReplica {
   readonly #onRemoved = (_: number, key: Uint8Array, isEvicted?: boolean): void =>
     this.#effects.add(this.removal(deletionOf(decodeLatin1(key)), isEvicted));
 
+  protected parseRead(read: ClientCommand): Request | undefined {
+    return keyOfExistsCommand(read) === undefined ? this.#requests.first(read) : undefined;
+  }
   protected readNow(command: ClientCommand, task: ExecuteTask): void {
     task.executed(this.#answer(command), this.#effects);
     this.#host.engine.guard?.leave();

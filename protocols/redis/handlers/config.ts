@@ -134,7 +134,7 @@ function checkFile({ engine: { file } }: Call): EngineFile {
 
 export function bgsave(call: Call): void {
   if (call.argCount > 2 || (call.argCount === 2 && call.word(1) !== "schedule")) throw new CommandError(syntaxError);
-  void checkFile(call).syncs.request(true);
+  void checkFile(call).saves.save();
   call.out.status("Background saving started");
 }
 

@@ -44,11 +44,11 @@ const sections: Readonly<Record<string, (engine: Engine, call: Call) => readonly
   Persistence: ({ file, changeCount, savedAt, isFull, clock }) => [
     // A data file already contains every acknowledged write.
     `rdb_changes_since_last_save:${file === undefined ? changeCount : 0}`,
-    `rdb_bgsave_in_progress:${file?.syncs.isSaving ? 1 : 0}`,
+    `rdb_bgsave_in_progress:${file?.saves.isRunning ? 1 : 0}`,
     `rdb_last_save_time:${Math.floor(savedAt / 1000)}`,
-    `rdb_last_bgsave_status:${file?.syncs.saves.hasFailed ? "err" : "ok"}`,
-    `rdb_saves:${file?.syncs.saves.count ?? 0}`,
-    ...durations("rdb", "bgsave", file?.syncs.saves, clock.now()),
+    `rdb_last_bgsave_status:${file?.saves.runs.hasFailed ? "err" : "ok"}`,
+    `rdb_saves:${file?.saves.runs.count ?? 0}`,
+    ...durations("rdb", "bgsave", file?.saves.runs, clock.now()),
     `rdb_last_load_keys_loaded:${file?.loadedKeys ?? 0}`,
     `aof_enabled:${file === undefined ? 0 : 1}`,
     `aof_rewrite_in_progress:${file?.compactionPauseMs === undefined ? 0 : 1}`,

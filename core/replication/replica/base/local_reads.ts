@@ -1,6 +1,6 @@
 /**
  * Reads at `dc_one`. Any replica can serve them once it has the coordinator's last acknowledged write
- * (read-your-writes).
+ * (read-your-writes). A reply waits for the fsync of the entries that it reveals.
  */
 import { keepBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { ClientCommand, EntryId } from "../../../effects/effect.ts";
@@ -25,6 +25,9 @@ export class LocalReads {
   readonly #replica: SharedReplica;
   /** Reads that are waiting for entries still in flight. */
   #waiting: WaitingRead[] = [];
+  /** Replies, each with the position that has to be durable first. */
+  #unsynced: (Omit<WaitingRead, "command" | "after"> & { readonly reply: Uint8Array; readonly position: number })[] =
+    [];
 
   constructor(replica: SharedReplica) {
     this.#replica = replica;
@@ -59,12 +62,19 @@ export class LocalReads {
       if (datastore.deletesExpired || !datastore.isBusy) return sink.replied(NO_BYTES);
       return datastore.whenAnswered(() => sink.replied(NO_BYTES), () => sink.failed());
     }
-    const call = new Reading(sink);
+    const replied = (reply: Uint8Array) => {
+      const { log, log: { durableEnd }, node } = this.#replica;
+      const position = log.seenBy(command, durableEnd);
+      if (position <= durableEnd) sink.replied(reply);
+      else this.#unsynced.push({ sink, reply, position, deadline: node.now + node.timings.requestTimeout });
+    };
+    const call = new Reading({ replied, failed: () => sink.failed() });
     if (datastore.takesReads) datastore.read(command, call);
     else datastore.inOrder(() => datastore.read(command, call), () => sink.failed());
   }
-  /** Called when entries have arrived, and every heartbeat interval. */
+  /** Called when entries have arrived or become durable, and every heartbeat interval. */
   retry(): void {
+    if (this.#unsynced.length > 0) this.#releaseSynced();
     if (this.#waiting.length === 0) return;
     const { log, node } = this.#replica;
     const waiting = this.#waiting;
@@ -73,6 +83,16 @@ export class LocalReads {
       if (log.has(read.after)) this.#read(read.command, read.sink);
       else if (node.now > read.deadline) read.sink.failed();
       else this.#waiting.push(read);
+    }
+  }
+  #releaseSynced(): void {
+    const { log: { durableEnd, end }, node } = this.#replica;
+    const replies = this.#unsynced;
+    this.#unsynced = [];
+    for (const held of replies) {
+      if (held.position <= durableEnd) held.sink.replied(held.reply);
+      else if (node.now > held.deadline || held.position > end) held.sink.failed();
+      else this.#unsynced.push(held);
     }
   }
 }

@@ -3,7 +3,7 @@
  *
  * A follower acknowledges entries as soon as it has passed them to its datastore. They enter the log only when the
  * datastore answers. That is safe because elections wait for the answer, and a replica whose datastore fails can't
- * vote.
+ * vote. Where fsyncs are required, it acknowledges entries only when they are durable.
  */
 import { assert } from "../../../lib/assert.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
@@ -46,6 +46,9 @@ export class Follower {
    * heartbeat.
    */
   #hasUnacknowledged = false;
+  /** The `end` of the last acknowledgement, and the position up to which the primary is waiting for one. */
+  #acknowledgedEnd = 0;
+  #awaitedEnd = 0;
   /**
    * The position of the last entry that has been acknowledged while the datastore is still applying it; 0 if there is
    * none.
@@ -191,7 +194,8 @@ export class Follower {
   }
   /** The position up to which this replica counts toward a quorum. */
   get end(): number {
-    return Math.max(this.#replica.log.end, this.#sentEnd);
+    const { log } = this.#replica;
+    return log.awaitsSyncs ? log.durableEnd : Math.max(log.end, this.#sentEnd);
   }
   /**
    * After a promise, a replica must reject entries of an older full epoch, which could otherwise still reach a quorum.
@@ -252,10 +256,11 @@ export class Follower {
     }
     return operations;
   }
-  #accept({ round, isAwaited }: Append): void {
+  #accept({ round, isAwaited, after, entries: { count } }: Append): void {
     this.#replica.round = round;
-    if (isAwaited) this.#ackIsDue = true;
-    else this.#hasUnacknowledged = true;
+    this.#hasUnacknowledged = true;
+    if (isAwaited) this.#awaitedEnd = after + count;
+    this.#ackIsDue ||= isAwaited && (count === 0 || !this.#replica.log.awaitsSyncs);
     // Reads and replies may have waited for these entries, too.
     this.#replica.scheduleFlush();
   }
@@ -287,13 +292,18 @@ export class Follower {
   /** Schedules one acknowledgement, at the end of the tick, for everything that has arrived. */
   acknowledge(): void {
     this.#ackIsDue = true;
+    this.#awaitedEnd = this.#replica.log.end;
     this.#replica.scheduleFlush();
   }
   flush(): void {
     const replica = this.#replica;
     const { log, role: { joinedEpoch }, known, round } = replica;
-    if (!this.#ackIsDue) return;
-    this.#ackIsDue = this.#hasUnacknowledged = false;
+    const { end } = this;
+    const hasProgress = end > this.#acknowledgedEnd && this.#awaitedEnd > this.#acknowledgedEnd;
+    if (!this.#ackIsDue && !hasProgress) return;
+    this.#ackIsDue = false;
+    this.#hasUnacknowledged = end < log.end;
+    this.#acknowledgedEnd = end;
     if (joinedEpoch < 0 || known.peer === undefined) return;
     // This replica may have promised a higher epoch since the entries arrived.
     if (this.#isOutdated(joinedEpoch)) return;
@@ -307,7 +317,7 @@ export class Follower {
     const { canVote } = log;
     assert(joinedEpoch === log.epoch.epoch, "a follower acknowledges only the epoch of its log");
     assert(!canVote || log.partial === undefined, "a replica has no vote during a resync");
-    replica.send(known.peer, { type: "ack", epoch: joinedEpoch, end: this.end, round, canVote, remembersRequests });
+    replica.send(known.peer, { type: "ack", epoch: joinedEpoch, end, round, canVote, remembersRequests });
   }
   /**
    * True if this replica, after losing its state, has relearned every epoch that it may have promised. That is the case

@@ -1,6 +1,9 @@
 /**
  * Appends the changes of each tick to the last segment, as one batch. Changes that can't be written wait in memory, and
  * are written with the next ones.
+ *
+ * With `full`, each write is followed by an fsync in the background (group_syncs.ts), and the file is extended ahead of
+ * the writes: an fsync takes several times as long if it has to store a new size, too.
  */
 import { assert, rethrowIfBug } from "../../../lib/assert.ts";
 import { STEP_BYTES } from "../../../lib/large_buffers.ts";
@@ -9,6 +12,7 @@ import type { ChangeBuffer } from "./change_buffer.ts";
 import type { DiskSpace } from "./disk_space.ts";
 import type { FileCondition } from "./file_condition.ts";
 import type { FileParts } from "./file_parts.ts";
+import { GroupSyncs } from "./group_syncs.ts";
 import type { OrderedSteps } from "./ordered_steps.ts";
 import type { Seal } from "./seal.ts";
 import { type SegmentChain, slotOfSegment } from "./segment_chain.ts";
@@ -23,9 +27,15 @@ const CATCH_UP_FACTOR = 4;
 const EXPECTED_MS = 5000;
 /** The hole takes space, so it grows only while the largest value would still fit beside it. */
 const FREE_BYTES_MIN = 2 ** 30;
+/** The step by which the file is extended ahead of small writes, in `FileSystem.unitBytes`. */
+const AHEAD_UNITS = 1 / 4;
+/** A write is small if this many fit into that step. Otherwise writing the zeros would cost more than it saves. */
+const WRITES_AHEAD_MIN = 8;
 
 export class BatchWriter {
-  synchronous: Synchronous;
+  readonly syncs: GroupSyncs;
+  #synchronous: Synchronous;
+  readonly #zeros: Uint8Array;
   readonly #buffer: ChangeBuffer;
   readonly #segments: SegmentChain;
   readonly #space: DiskSpace;
@@ -39,9 +49,12 @@ export class BatchWriter {
   /** The large values that are arriving: the bytes that aren't written yet, and when the last ones were announced. */
   #expected: { bytes: number; at: number; readonly zeros: Uint8Array } | undefined;
 
-  constructor(parts: FileParts, synchronous: Synchronous) {
-    this.synchronous = synchronous;
+  constructor(parts: FileParts, synchronous: Synchronous, now: () => number) {
     this.#buffer = parts.buffer;
+    this.#synchronous = synchronous;
+    parts.buffer.keys.track(this.isDurable);
+    this.syncs = new GroupSyncs(this, parts.buffer, now);
+    this.#zeros = new Uint8Array(AHEAD_UNITS * parts.files.unitBytes);
     this.#segments = parts.segments;
     this.#space = parts.space;
     this.#seal = parts.seal;
@@ -50,6 +63,21 @@ export class BatchWriter {
     this.#condition = parts.condition;
   }
 
+  get synchronous(): Synchronous {
+    return this.#synchronous;
+  }
+  set synchronous(level: Synchronous) {
+    if (level !== this.#synchronous) this.#buffer.keys.addAll();
+    this.#synchronous = level;
+    this.#buffer.keys.track(level === "full");
+  }
+  /** True if nothing is acknowledged before its fsync. */
+  get isDurable(): boolean {
+    return this.#synchronous === "full";
+  }
+  get isFailing(): boolean {
+    return this.#condition.problem !== undefined || this.#condition.isBehind || this.#condition.isClosed;
+  }
   /** There are changes that no `commit` has tried to write. */
   get hasChanges(): boolean {
     return !this.#buffer.isEmpty && this.#buffer.out.length !== this.#condition.failedLength;
@@ -69,7 +97,8 @@ export class BatchWriter {
   }
   #write(): void {
     const { out, segment } = this.#buffer;
-    const isSynced = this.#isFlushDue || this.synchronous === "full";
+    // While the disk fails, each tick has to know whether its changes are safe.
+    const isSynced = this.#isFlushDue || (this.isDurable && this.isFailing);
     try {
       if (this.#condition.abandonedFor !== undefined) throw this.#condition.abandonedFor;
       assert(
@@ -85,10 +114,22 @@ export class BatchWriter {
     }
     this.#condition.failedLength = 0;
     if (this.#expected !== undefined) this.#expected.bytes = Math.max(0, this.#expected.bytes - out.length);
+    if (this.isDurable && out.length < this.#zeros.length / WRITES_AHEAD_MIN) this.#extendAhead();
     this.#buffer.clear();
+    this.syncs.wrote(isSynced);
     if (!this.#isFlushDue) return;
     if (this.#isSealDue) this.#seal.begin(this.#segments.last);
     this.#isFlushDue = this.#isSealDue = false;
+  }
+  #extendAhead(): void {
+    const { last } = this.#segments;
+    if (last.holeBytes > this.#zeros.length / 2 || !this.#space.isAmple || this.isFailing) return;
+    try {
+      last.extendHole(this.#zeros);
+    } catch (error) {
+      rethrowIfBug(error);
+      // If the problem lasts, the next write reports it.
+    }
   }
   /** Writes all changes, including those that have failed before. */
   writeAll(): void {
@@ -124,17 +165,18 @@ export class BatchWriter {
 
   /** Fsyncs what has been committed, in the background. Resolves to false if any of it may not be on the disk. */
   syncWritten(): Promise<boolean> {
-    if (this.#condition.isClosed || this.#condition.isBehind || this.#condition.problem !== undefined) {
-      return Promise.resolve(false);
-    }
+    if (this.isFailing) return Promise.resolve(false);
     const result = this.#syncWritten();
     this.#background.add(result.then(() => {}));
     return result;
   }
   async #syncWritten(): Promise<boolean> {
+    const { last } = this.#segments;
     try {
-      this.#steps.finish();
-      if (this.#segments.last.synced < this.#segments.last.size) await this.#segments.last.syncInBackground();
+      // Until a new segment has its name, a power failure can remove it.
+      if (!this.#steps.isEmpty) await this.#steps.whenDone();
+      if (this.#condition.isClosed) return false;
+      if (last.needsSync) await last.syncInBackground();
     } catch (error) {
       if (!this.#condition.isClosed) this.#condition.fail(error);
       return false;

@@ -10,6 +10,7 @@ import { BinaryReader, integer, writeFixed } from "../../../lib/binary_codec.ts"
 import { ByteWriter } from "../../../lib/bytes.ts";
 import { BATCH_HEAD_BYTES } from "./segment_format.ts";
 import { SHARED_BYTES_MIN, SharedValues } from "./shared_values.ts";
+import { UnsyncedKeys } from "./unsynced_keys.ts";
 
 /** The numbers are stored in files: append only. */
 export const ChangeKind = {
@@ -97,6 +98,7 @@ export class ChangeBuffer {
   segment = 1;
   /** The values of this batch that replication log entries can refer to. */
   readonly values = new SharedValues();
+  readonly keys = new UnsyncedKeys();
   /** The database and the key that were selected last; -1 and 0 for none. */
   #database = -1;
   #key = 0;

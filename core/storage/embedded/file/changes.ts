@@ -22,6 +22,7 @@ import type {
   StreamMetadata,
 } from "../data_types/stream_id.ts";
 import { STAGING_DATABASE } from "../large/value_readers.ts";
+import { hashOf } from "../memory/hash.ts";
 import type { KeyType } from "../schema.ts";
 import { ACTIVE_TIME_OFFSET, ChangeBuffer, ChangeKind, FIELD_PLACE_TIME } from "./change_buffer.ts";
 
@@ -29,6 +30,7 @@ import { ACTIVE_TIME_OFFSET, ChangeBuffer, ChangeKind, FIELD_PLACE_TIME } from "
 export interface RecordedKeys {
   /** Appends the name of the key, prefixed with its length. */
   writeName(id: number, buffer: ChangeBuffer): void;
+  hashOf(id: number): number;
   /** The segment of the file with the key's last full state: 8 bits that are stored with the key. 0 at first. */
   segmentOf(id: number): number;
   setSegment(id: number, segment: number): void;
@@ -99,7 +101,7 @@ export class Changes {
    */
   state(id: number, bytes: Uint8Array): number {
     this.#useSegment(id, this.#buffer.segment);
-    if (this.#buffer.select(this.#database, id)) this.#keys.writeName(id, this.#buffer);
+    this.#select(id);
     const index = this.#buffer.out.length;
     this.#buffer.out.copy(bytes);
     return index;
@@ -130,6 +132,7 @@ export class Changes {
   rename(id: number, newName: Uint8Array): void {
     if (!this.#begin(id, ChangeKind.Rename)) return;
     this.#buffer.bytes(newName);
+    this.#buffer.keys.add(hashOf(newName));
     this.#buffer.deselect();
   }
   /** Call before a key moves to another database. If the key's id changes, copy its segment. */
@@ -147,6 +150,7 @@ export class Changes {
   #endInstall(name: Uint8Array): void {
     this.#buffer.number(this.#database);
     this.#buffer.unsharedBytes(name);
+    this.#buffer.keys.add(hashOf(name));
     this.#buffer.deselect();
   }
   #handOver(id: number, target: Changes): void {
@@ -368,9 +372,14 @@ export class Changes {
     const buffer = this.#buffer;
     buffer.count++;
     if (!buffer.isRecording) return false;
-    if (buffer.select(this.#database, id)) this.#keys.writeName(id, buffer);
+    this.#select(id);
     buffer.out.byte(kind);
     return true;
+  }
+  #select(id: number): void {
+    if (!this.#buffer.select(this.#database, id)) return;
+    this.#keys.writeName(id, this.#buffer);
+    this.#buffer.keys.add(this.#keys.hashOf(id));
   }
   /** Begins the full state of a key. */
   #beginState(id: number, kind: ChangeKind): boolean {
@@ -389,6 +398,7 @@ export class Changes {
     const buffer = this.#buffer;
     buffer.count++;
     if (!buffer.isRecording) return false;
+    buffer.keys.addAll();
     buffer.selectDatabase(this.#database);
     buffer.deselect();
     buffer.out.byte(kind);

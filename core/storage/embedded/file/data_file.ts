@@ -42,13 +42,12 @@ export class DataFile {
   readonly writer: BatchWriter;
   readonly rotation: Rotation;
   readonly loader: FileLoader;
-  /** When the running background fsync began, in monotonic ms. */
-  syncingSince: number | undefined;
   readonly #buffer: ChangeBuffer;
   readonly #steps = new OrderedSteps();
   readonly #background = new BackgroundWork();
   readonly #seal: Seal;
   #checkedAt = -Infinity;
+  #isSyncRequested = false;
 
   /** Throws if another process uses the files, or if one of them is missing. */
   constructor(
@@ -57,6 +56,7 @@ export class DataFile {
     synchronous: Synchronous,
     buffer: ChangeBuffer,
     timeSync?: Segment["timeSync"],
+    now: () => number = () => 0,
   ) {
     this.path = path;
     this.unitBytes = files.unitBytes;
@@ -80,7 +80,7 @@ export class DataFile {
     const condition = this.condition = new FileCondition(space);
     const parts = { files, path, buffer, segments, space, seal, steps, background, condition };
     this.addresses = new FileAddresses(buffer, segments, condition);
-    this.writer = new BatchWriter(parts, synchronous);
+    this.writer = new BatchWriter(parts, synchronous, now);
     this.rotation = new Rotation(parts, this.writer);
     this.loader = new FileLoader(parts, this.rotation, foundNext);
   }
@@ -110,26 +110,20 @@ export class DataFile {
     // A segment from before 0.5 has no room in its header for `markFlushed`, so it is rotated once it has grown.
     const isOutdated = segments.last.header.extension === undefined && segments.last.size > this.loader.found.size;
     const isComplete = (isOutdated || segments.lastBytes > this.space.segmentBytes) && segments.hasFreeSlot;
-    // With `full`, batches written before the option changed may still need an fsync.
-    const isDue = writer.synchronous === "full"
-      ? segments.last.synced < segments.last.size
-      : writer.synchronous === "normal";
-    if (!(isComplete || isDue) || this.syncingSince !== undefined) return;
-    this.syncingSince = now;
-    this.#background.add(this.#syncInBackground(isComplete));
+    const isDue = writer.synchronous !== "off" && segments.last.needsSync;
+    if ((isComplete || isDue) && !this.#isSyncRequested) void this.#syncAndRotate(isComplete);
   }
   /** Fsyncs the last segment in the background. With `isComplete`, then rotates it. */
-  async #syncInBackground(isComplete: boolean): Promise<void> {
-    const { segments, condition, rotation } = this;
-    const last = segments.last;
+  async #syncAndRotate(isComplete: boolean): Promise<void> {
+    const { segments, segments: { last }, condition, rotation } = this;
+    this.#isSyncRequested = true;
+    const isSynced = await this.writer.syncs.request();
+    this.#isSyncRequested = false;
+    const canRotate = !condition.isClosed && !rotation.isBusy && this.#buffer.isEmpty && last === segments.last;
     try {
-      await last.syncInBackground();
-      const canRotate = !condition.isClosed && !rotation.isBusy && this.#buffer.isEmpty && last === segments.last;
-      if (isComplete && canRotate) rotation.beginSegment();
+      if (isSynced && isComplete && canRotate) rotation.beginSegment();
     } catch (error) {
-      if (!condition.isClosed) condition.fail(error);
-    } finally {
-      this.syncingSince = undefined;
+      condition.fail(error);
     }
   }
 

@@ -21,7 +21,8 @@ import { DataFile } from "./data_file.ts";
 import type { DiskSpace } from "./disk_space.ts";
 import type { NodeChanges } from "./node_changes.ts";
 import { Repair } from "./repair.ts";
-import { RequestedSyncs } from "./requested_syncs.ts";
+import type { GroupSyncs } from "./group_syncs.ts";
+import { Saves } from "./saves.ts";
 import { Histogram } from "../../../stats/histogram.ts";
 import type { JobRuns } from "../../../stats/job_runs.ts";
 
@@ -46,7 +47,8 @@ export class EngineFile {
   readonly writer: Pick<BatchWriter, "hasChanges" | "expect">;
   readonly logs: StoredLogs;
   readonly repair: Repair;
-  readonly syncs: RequestedSyncs;
+  readonly syncs: GroupSyncs;
+  readonly saves: Saves;
   /** The number of keys that the file had at the start. */
   loadedKeys = 0;
   readonly #data: DataFile;
@@ -57,6 +59,8 @@ export class EngineFile {
   readonly #compaction: Compaction;
   readonly #logger: Logger;
   #loadedBytes = 0;
+  /** The file ended with an invalid batch. */
+  #isCut = false;
   #writes = 0;
   #waitedMs = 0;
   /** Loads cold collections back into memory. */
@@ -68,10 +72,9 @@ export class EngineFile {
     this.#logger = options.logger;
     this.#changes = engine.changes;
     this.#changes.hasFile = true;
-    this.#data = new DataFile(options.files, options.path, options.synchronous, engine.changes, () => {
-      const startedAt = engine.clock.now();
-      return () => this.fsyncUs.record(1000 * (engine.clock.now() - startedAt));
-    });
+    const now = () => engine.clock.now();
+    const timeSync = (startedAt = now()) => () => this.fsyncUs.record(1000 * (now() - startedAt));
+    this.#data = new DataFile(options.files, options.path, options.synchronous, engine.changes, timeSync, now);
     this.path = this.#data.path;
     this.space = this.#data.space;
     this.segments = this.#data.segments;
@@ -84,7 +87,8 @@ export class EngineFile {
       this.#changes.isRecording && !this.condition.isFull && engine.eviction.keepsValuesCold(bytes);
     this.logs = new StoredLogs(nodeChanges, this.#data);
     this.repair = new Repair(this.#data, options.logger);
-    this.syncs = new RequestedSyncs(this.#data.writer, engine.clock);
+    this.syncs = this.#data.writer.syncs;
+    this.saves = new Saves(this.syncs, engine.clock);
     this.#compaction = new Compaction(engine, this.#data, this.logs, this.repair);
     this.#data.rotation.onSegment = () => this.#recordNode();
     this.#data.rotation.countKeys = () => engine.keyCount;
@@ -118,12 +122,13 @@ export class EngineFile {
     this.logs.setDurable(level === "full");
   }
   get health(): DiskHealth {
-    const { condition: { problem, isBehind }, syncingSince } = this.#data;
+    const [{ problem, isBehind }, { runningSince, awaited }] = [this.condition, this.syncs];
     return {
       failure: problem ?? (isBehind ? "it has no space left" : undefined),
       writes: this.#writes,
       waitedMs: this.#waitedMs,
-      syncMs: syncingSince === undefined ? 0 : this.#engine.clock.now() - syncingSince,
+      syncMs: runningSince === undefined ? 0 : this.#engine.clock.now() - runningSince,
+      awaitedSyncs: { ...awaited },
     };
   }
 
@@ -132,7 +137,7 @@ export class EngineFile {
   load(): void {
     this.#fill();
     this.#loadedBytes = this.segments.bytes;
-    const reason = this.logs.revokeUnsafeVotes(this.#data.loader.checkSeal());
+    const reason = this.logs.revokeUnsafeVotes(this.#data.loader.checkSeal(), this.#isCut);
     if (reason !== undefined) {
       this.#logger.notice(
         "{file} may be missing recent writes: {doubt}. This node has no vote until it has caught up with the other racks",
@@ -202,6 +207,7 @@ export class EngineFile {
       })
     );
     if (cut === 0) return;
+    this.#isCut = true;
     this.#logger.notice("removed {cut} bytes of an incomplete write from {file}", { cut, file: this.path });
   }
 
@@ -230,9 +236,12 @@ export class EngineFile {
   maintain(): void {
     const now = this.#engine.clock.now();
     this.#data.maintain(now);
-    this.syncs.resume();
-    if (this.condition.problem === undefined) this.repair.run(now);
-    this.#compaction.run();
+    try {
+      if (this.condition.problem === undefined) this.repair.run(now);
+      this.#compaction.run();
+    } finally {
+      this.syncs.resume();
+    }
   }
   /** While old segments are replaced: the time until `maintain` should continue, in ms. */
   get compactionPauseMs(): number | undefined {

@@ -21,6 +21,8 @@ export class NodeChanges {
   /** No CAS value above `casLimit` was used. `flushAt`: wall ms of a scheduled `flush_all`; 0 for none. */
   itemMetadata(casLimit: number, flushAt: number): void {
     if (!this.#begin(ChangeKind.ItemMetadata)) return;
+    // A scheduled flush hides all items.
+    if (flushAt !== 0) this.#buffer.keys.addAll();
     this.#buffer.number(casLimit);
     this.#buffer.number(flushAt);
   }

@@ -52,6 +52,10 @@ export class OrderedSteps {
       }
     }
   }
+  /** Resolves when no step is left. Rejects if one fails. */
+  async whenDone(): Promise<void> {
+    while (this.#steps.length > 0) await (this.#running ?? this.runInBackground());
+  }
   cancel(): void {
     this.#running = undefined;
     this.#steps = [];

@@ -1,6 +1,6 @@
 /**
- * Begins and deletes segments. That takes several fsyncs. They run in the background (ordered_steps.ts), unless a write
- * has to be fsynced, or the space is needed soon.
+ * Begins and deletes segments. That takes several fsyncs. They run in the background (ordered_steps.ts), unless a tick
+ * has to be fsynced at once, or the space is needed soon.
  */
 import { assert } from "../../../lib/assert.ts";
 import type { FileSystem } from "../../../system/file_system.ts";
@@ -55,8 +55,7 @@ export class Rotation {
     return !this.#steps.isEmpty && this.#mayLag;
   }
   get #mayLag(): boolean {
-    return this.#writer.synchronous !== "full" && this.#space.isAmple && this.#condition.problem === undefined &&
-      this.#segments.damage === undefined;
+    return this.#space.isAmple && this.#condition.problem === undefined && this.#segments.damage === undefined;
   }
   /** Continues the planned steps, in the background if possible. */
   runSteps(): void {

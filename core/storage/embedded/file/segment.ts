@@ -7,14 +7,15 @@
  *
  * Most of the time for writing a large batch goes into mapping the pages of the system's cache. That can be done
  * beforehand in steps, by writing zeros, the "hole", at the end of the file. Reading a sparse range would map small
- * pages, which take three times as long to fill. To a reader, the hole looks like an incomplete batch:
+ * pages, which take three times as long to fill. A hole also speeds up fsyncs. To a reader, it looks like an incomplete
+ * batch:
  *
  *     header | batch | batch | head of an endless batch | hole
  */
 import { randomInt } from "node:crypto";
 import { assert, rethrowIfBug } from "../../../lib/assert.ts";
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
-import { NO_BYTES } from "../../../lib/bytes.ts";
+import { equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
 import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
 import { type FileStep, runStep } from "./ordered_steps.ts";
@@ -86,6 +87,8 @@ export class Segment {
   #holeEnd = 0;
   /** An fsync has failed, and the batches after `synced` haven't been written again. */
   #isRewriteDue = false;
+  /** `markFlushed` has changed the header since the last background fsync began. */
+  #isMarked = false;
 
   private constructor(files: FileSystem, path: string, file: OpenFile, header: Header) {
     this.#files = files;
@@ -98,6 +101,9 @@ export class Segment {
 
   get number(): number {
     return this.header.number;
+  }
+  get needsSync(): boolean {
+    return this.synced < this.size || this.#isMarked;
   }
   get isEmpty(): boolean {
     return this.size === sizeOfHeader(this.header);
@@ -139,7 +145,7 @@ export class Segment {
   markFlushed(): boolean {
     if (this.synced <= (this.header.extension?.flushed ?? Infinity)) return false;
     this.#writeHeader();
-    return true;
+    return this.#isMarked = true;
   }
   #writeHeader(): void {
     if (this.header.extension !== undefined) this.header.extension.flushed = this.synced;
@@ -173,7 +179,7 @@ export class Segment {
 
   /**
    * Reads the whole file. If the last batches are incomplete and `mayEndEarly` is set, removes them and returns their
-   * size. Throws if the file is damaged.
+   * size, which is 0 for a hole. Throws if the file is damaged.
    */
   read(visit: BatchVisitor, mayEndEarly: boolean): number {
     const { fileBytes } = this;
@@ -206,16 +212,16 @@ export class Segment {
     const lacksKeys = keys > 0 && first === number && this.isEmpty;
     if (lacksKeys || this.size < Math.max(this.synced, extension?.flushed ?? 0)) throw this.#damageAt(this.size);
     const rest = fileBytes - this.size;
-    if (rest > 0) {
-      if (!mayEndEarly || this.#isDamaged(rest)) throw this.#damageAt(this.size);
-      this.#removeTorn();
-    }
-    return rest;
+    if (rest === 0) return 0;
+    const tail = new Uint8Array(rest);
+    const isRead = mayEndEarly && readPart(this.#file, tail, this.size) === rest;
+    if (!isRead || this.#isDamaged(tail)) throw this.#damageAt(this.size);
+    this.#removeTorn();
+    return rest >= BATCH_HEAD_BYTES && equalBytes(tail, 0, BATCH_HEAD_BYTES, endlessBatchHead(this.size)) ? 0 : rest;
   }
-  /** True if a valid batch in the last `rest` bytes shows that the invalid batch had already been fsynced. */
-  #isDamaged(rest: number): boolean {
-    const bytes = new Uint8Array(rest);
-    if (readPart(this.#file, bytes, this.size) < rest) return true;
+  /** True if a valid batch in the file's last `bytes` shows that the invalid batch had already been fsynced. */
+  #isDamaged(bytes: Uint8Array): boolean {
+    const rest = bytes.length;
     for (let i = 0; i + BATCH_HEAD_BYTES <= rest; i++) {
       if (syncedOfBatch(bytes, i) <= this.size) continue;
       const end = batchEnd(bytes, i, rest, this.size + i);
@@ -290,6 +296,7 @@ export class Segment {
     this.#isTorn = true;
     const end = this.size + bytes.length;
     if (end < this.#holeEnd) this.#file.write(endlessBatchHead(end), end);
+    else this.#holeEnd = 0;
     this.#file.write(bytes, this.size);
     if (isSynced) this.#flush();
     this.#isTorn = false;
@@ -381,6 +388,7 @@ export class Segment {
   /** Fsyncs the segment without blocking the event loop. */
   async syncInBackground(): Promise<void> {
     const { size } = this;
+    this.#isMarked = false;
     if (this.#isRewriteDue) this.#rewrite();
     // Windows can fsync only through a writable handle.
     this.#syncedFile ??= this.#files.open(this.path, "write");

@@ -6,7 +6,8 @@
  * state says whether the file is *durable*: whether all that the replica has told others is fsynced. That is so with
  * `data_store_sync: full`, and after a clean shutdown. With any other state, the replica keeps its vote only if the
  * seal (seal.ts) shows that nothing was lost. A copy of the files may be old, so it has no vote whatever its states
- * say.
+ * say. A snapshot of the volume looks like the originals after a reboot, so then the vote waits for the peers' word
+ * (replication/replica/follower/witnesses.ts).
  *
  * Only the addresses of entries are kept in memory: a replica has the entries itself while it runs.
  */
@@ -36,7 +37,7 @@ const epochOrNone: Codec<number> = {
   read: (input) => integer.read(input) - 1,
 };
 
-const stateCodec = struct<ReplicaState>({
+const stateCodec = struct<Omit<ReplicaState, "isSuspended" | "counts" | "absent">>({
   promised: integer,
   candidateFor: epochOrNone,
   knowsPromises: flag,
@@ -48,8 +49,9 @@ const stateCodec = struct<ReplicaState>({
   base: logBase,
 });
 
-/** The codec of the two flags that follow the state. Files of 0.4 have only the first, and earlier ones neither. */
+/** What follows the state: two flags, of which files of 0.4 have one and earlier ones none, and since 0.8 the counts. */
 const addedFlag = added(flag);
+const witnessCodec = added(struct({ isSuspended: flag, counts: list(integer), absent: list(integer) }));
 
 interface StoredState {
   readonly state: ReplicaState;
@@ -61,7 +63,8 @@ interface StoredState {
 function readState(bytes: Uint8Array): StoredState {
   const input = new BinaryReader(bytes);
   const state = stateCodec.read(input);
-  return { state, isDurable: addedFlag.read(input) === true, isSealed: addedFlag.read(input) === true };
+  const [isDurable, isSealed] = [addedFlag.read(input) === true, addedFlag.read(input) === true];
+  return { state: { ...state, ...witnessCodec.read(input) }, isDurable, isSealed };
 }
 
 interface StoredLog {
@@ -175,10 +178,10 @@ export class StoredLogs {
       : joinEntry(bytes, (distance, length) => this.#addresses.readShared(-address - distance, length));
   }
 
-  saveState(replicaSet: number, state: ReplicaState): void {
+  saveState(replicaSet: number, state: ReplicaState, isUrgent = false): void {
     const log = this.#logs.get(replicaSet);
     // Others rely on the keys that a log begins with. Without its first state, the replica would seem to have none.
-    if (log === undefined) this.#writer.flushTick();
+    if (log === undefined || (isUrgent && this.#isDurable)) this.#writer.flushTick();
     this.create(replicaSet, log?.after ?? 0, this.#encode(state));
   }
   #encode(state: ReplicaState): Uint8Array {
@@ -187,27 +190,34 @@ export class StoredLogs {
     stateCodec.write(state, out);
     addedFlag.write(this.#isDurable, out);
     addedFlag.write(true, out);
+    const { isSuspended = false, counts = [], absent = [] } = state;
+    if (isSuspended || counts.length + absent.length > 0) witnessCodec.write({ isSuspended, counts, absent }, out);
     return out.bytes.subarray(0, out.length);
   }
   /**
-   * Revokes the votes of replicas that may have lost writes, and returns the reason if a vote was revoked. Call it
-   * once, after the file has been loaded.
+   * Revokes the votes of replicas that may have lost writes, and returns the reason if a vote was revoked. Suspends
+   * them if the files may be a snapshot. Call it once, after the file has been loaded. `isCut`: it ended with an
+   * invalid batch, which may have been fsynced, and damaged later.
    */
-  revokeUnsafeVotes(provenance: Provenance): string | undefined {
+  revokeUnsafeVotes(provenance: Provenance, isCut: boolean): string | undefined {
     const states = this.#states();
     const mark = this.#logs.get(MAP)?.after ?? MapMark.Unsealed;
     const needsSeal = states.length > 0 ? states.some(({ isSealed }) => isSealed) : mark !== MapMark.Unsealed;
     const isCopy = provenance === "outdated" || (provenance === "unknown" && needsSeal);
     this.#isMapCopied = isCopy || mark === MapMark.Copied;
-    const unsafe = states.filter(({ isDurable, isSealed }) =>
-      isCopy || !(isDurable || (isSealed && provenance === "complete"))
-    );
-    for (const { replicaSet, state } of unsafe) {
-      this.restoreState(replicaSet, 0, this.#encode({ ...state, ...WITHOUT_VOTE }));
+    let isRevoked = false;
+    for (const { replicaSet, state, isDurable, isSealed } of states) {
+      if (isSealed && provenance === "complete") continue;
+      const hasVote = state.canVote || state.isSuspended === true;
+      const isSafe = isDurable && !isCopy && !isCut;
+      if (isSafe && !hasVote) continue;
+      this.restoreState(replicaSet, 0, this.#encode({ ...state, ...WITHOUT_VOTE, isSuspended: isSafe }));
+      isRevoked ||= hasVote && !isSafe;
     }
-    if (!unsafe.some(({ state }) => state.canVote)) return undefined;
-    return isCopy
-      ? "it is a copy, or was changed while the node was down"
+    if (!isRevoked) return undefined;
+    if (isCopy) return "it is a copy, or was changed while the node was down";
+    return isCut
+      ? "its last write is incomplete or damaged"
       : "unclean shutdown, and a power failure can't be ruled out";
   }
   /** Sets whether everything that replicas tell their peers is fsynced first. The change is fsynced with this tick. */

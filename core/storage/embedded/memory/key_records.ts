@@ -186,6 +186,9 @@ export class KeyRecords implements RecordedKeys {
   writeName(id: number, buffer: ChangeBuffer): void {
     buffer.bytes(this.arena.bytesOf(id), this.nameStart(id), this.nameEnd(id));
   }
+  hashOf(id: number): number {
+    return this.arena.get(id, KeyWord.Hash);
+  }
   segmentOf(id: number): number {
     return this.arena.get(id, KeyWord.Usage) >>> USAGE_BITS;
   }

@@ -26,6 +26,7 @@ import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
 export abstract class EngineLogs implements EmbeddedReplicas {
   onPause: ((ms: number, run: () => void) => void) | undefined;
   onAnswers: (() => void) | undefined;
+  onSynced: (() => void) | undefined;
   /** Always true: even with a full disk, only commands that add data are refused. */
   readonly isServing = true;
   readonly restarts = 0;

@@ -5,9 +5,8 @@
  *
  * All replicas of a node share one engine, and each sees only its own keys.
  */
-import { asExpired, type Effect, type KeyName } from "../../../effects/effect.ts";
+import { asExpired, type ClientCommand, type Effect, type KeyName } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
-import type { Reply } from "../../../pipeline/reply.ts";
 import {
   ANY_KEY,
   type ApplyTask,
@@ -18,9 +17,12 @@ import {
   type ReplicaDatastore,
   type ReplicaState,
   type StoredReplica,
+  type SyncProgress,
 } from "../../../effects/replica_datastore.ts";
 import { SequentialReplica } from "../../../effects/sequential_replica.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../lib/bytes.ts";
+import type { Reply } from "../../../pipeline/reply.ts";
+import type { Request } from "../../../pipeline/request.ts";
 import { KeySelection } from "../../../ring/key_selection.ts";
 import { runSlice } from "../../../system/slices.ts";
 import type { Dataset } from "../dataset.ts";
@@ -37,12 +39,13 @@ import { EngineParts } from "./engine_parts.ts";
 const SCANNED_KEYS = 16;
 const COPIED_BYTES_MAX = 1 << 20;
 
-type EngineReplicaParts = Pick<ReplicaHost, "engine" | "executor" | "onFailure">;
+type EngineReplicaParts = Pick<ReplicaHost, "engine" | "executor" | "protocol" | "onFailure">;
 
 /** The protocol-independent part of a replica in the engine. Each protocol has a subclass. */
 export abstract class EngineReplica extends SequentialReplica implements ReplicaDatastore {
   readonly isInProcess = true;
   readonly disk: EngineDisk | undefined;
+  readonly syncs: SyncProgress | undefined;
   readonly largeValues: EngineParts;
   readonly memory: EngineRangeMemory;
   followerRoom = Infinity;
@@ -67,6 +70,7 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
         }
       }));
     this.#stored = parts.engine.file?.logs;
+    this.syncs = parts.engine.file?.syncs;
     this.disk = parts.engine.file && new EngineDisk(parts.engine, parts.engine.file.space, range);
   }
 
@@ -75,6 +79,13 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   /** Calls `evict`, which doesn't throw, between two commands. Returns its effects, which are borrowed. */
   protected abstract recordEvictions(evict: () => void): EffectList;
 
+  /** The parsed form of a read, which is borrowed. Undefined if it is a command of the node itself. */
+  protected abstract parseRead(read: ClientCommand): Request | undefined;
+
+  syncOf(read: ClientCommand): number {
+    const request = read.request ?? this.parseRead(read);
+    return request === undefined ? Infinity : this.#parts.engine.syncOf(request, this.#parts.protocol);
+  }
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.round(share * this.#parts.engine.keyCount);
@@ -200,8 +211,8 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
   load(log?: LogPosition): StoredReplica | undefined {
     return this.#stored?.load(this.#range.replicaSet, log);
   }
-  saveState(state: ReplicaState): void {
-    this.#stored?.saveState(this.#range.replicaSet, state);
+  saveState(state: ReplicaState, isUrgent?: boolean): void {
+    this.#stored?.saveState(this.#range.replicaSet, state, isUrgent);
   }
   saveEntry(position: number, bytes: Uint8Array, start: number, end: number): void {
     this.#stored?.saveEntry(this.#range.replicaSet, position, bytes, start, end);
