@@ -88,7 +88,7 @@ export const options = {
     datastorePassword: scalar("datastore_password", text, { secret: true }),
     datastoreDatabase: scalar("datastore_database", integer(0, 65535), { default: "0" }),
     databases: scalar("databases", autoOr(integer(1, 1024)), { default: "auto" }),
-    dataStoreSync: scalar("data_store_sync", oneOf(["full", "normal", "off"]), { default: "normal" }),
+    dataStoreSync: scalar("data_store_sync", oneOf(["full", "normal", "off"]), { default: "full" }),
     maxMemoryBytes: scalar("data_store_maxmemory", byteSize(0, 1024 ** 4), { default: "0" }),
     maxMemoryPolicy: scalar("data_store_maxmemory_policy", oneOf(evictionPolicies), { default: "noeviction" }),
   }),
