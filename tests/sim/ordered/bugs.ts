@@ -26,6 +26,7 @@ const quorumStorm: Partial<Settings> = {
   hasSlowDatastores: false,
 };
 const slowStorm: Partial<Settings> = { ...quorumStorm, hasSlowClients: true };
+const powerFailures: Partial<Settings> = { ...quorumStorm, isStorm: false, syncsInBackground: true };
 const datastoreFaults: Partial<Settings> = { storage: "datastore", faults: "datastores" };
 const journalFaults: Partial<Settings> = {
   storage: "datastore",
@@ -727,5 +728,61 @@ export const bugs: readonly LogBug[] = [
     script: "retry-of-a-lost-entry-reaches-a-later-primary",
     check: "repeated-write",
     edits: [["replica/primary/primary.ts", "timeOfPlaceholders(log)", "0"]],
+  },
+  {
+    name: "count-own-unsynced",
+    description: "a primary counts its own entries before their fsync",
+    script: "power-fails-before-the-primary-has-fsynced",
+    check: "stale-read",
+    edits: [["replica/primary/followers.ts", "position <= log.durableEnd", "true"]],
+    settings: powerFailures,
+  },
+  {
+    name: "acknowledge-unsynced",
+    description: "a follower acknowledges entries before their fsync",
+    script: "power-fails-before-a-follower-has-fsynced",
+    check: "stale-read",
+    edits: [["replica/follower/follower.ts", "log.awaitsSyncs ? log.durableEnd", "log.awaitsSyncs ? log.end"]],
+    settings: powerFailures,
+  },
+  {
+    name: "reply-unsynced",
+    description: "a write at dc_one is acknowledged before its fsync",
+    script: "power-fails-after-a-write-at-one-replica",
+    check: "lost-write",
+    edits: [["replica/primary/primary_replies.ts", "position > durableEnd", "false"]],
+    settings: powerFailures,
+  },
+  {
+    name: "read-waits-for-all",
+    description: "a read waits for the fsyncs of other keys",
+    script: "read-of-another-key-while-no-fsync-ends",
+    check: "unavailable",
+    edits: [["log/stored_log.ts", "this.#datastore.syncOf?.(read) ?? Infinity", "Infinity"]],
+    settings: powerFailures,
+  },
+  {
+    name: "read-unsynced",
+    description: "a read doesn't wait for the fsync of its own key",
+    script: "read-of-a-write-that-is-lost",
+    check: "lost-write",
+    edits: [["log/stored_log.ts", "this.#datastore.syncOf?.(read) ?? Infinity", "0"]],
+    settings: powerFailures,
+  },
+  {
+    name: "vote-after-going-back",
+    description: "a replica votes although a peer has heard something newer of it",
+    script: "volume-goes-back-to-a-snapshot",
+    check: "stale-read",
+    edits: [["replica/follower/witnesses.ts", "heard > own", "false"]],
+    settings: powerFailures,
+  },
+  {
+    name: "trust-absent-witness",
+    description: "a replica takes the word of a peer that was down when its files were written",
+    script: "snapshot-is-taken-while-a-replica-is-down",
+    check: "stale-read",
+    edits: [["replica/follower/witnesses.ts", "new Set(absent)", "new Set()"]],
+    settings: powerFailures,
   },
 ];

@@ -9,14 +9,15 @@
  * The next datacenter has the nodes 5 to 9, and so on.
  */
 import { Consistency } from "../../../core/pipeline/consistency.ts";
-import type { Random } from "../../../core/system/random.ts";
 import { SLOW_MOVES } from "../../../core/replication/cluster/log_sizes.ts";
 import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
+import type { Random } from "../../../core/system/random.ts";
 import { DatastoreProcess, type LogStorage } from "./datastore.ts";
 import { Network } from "./network.ts";
 import { type Packet, SimNode } from "./node.ts";
 import { DRIFT_MAX } from "./node_clock.ts";
 import type { Settings } from "./settings.ts";
+import { SyncedFile } from "./synced_file.ts";
 
 const SMALL_SIZES = { portion: 1000, inFlight: 4000 };
 const LARGE_SIZES = { portion: 10_000, inFlight: 20_000 };
@@ -80,6 +81,7 @@ export class Cluster {
     if (datastore === undefined || storage === "memory") this.#datastores.set(id, datastore = new DatastoreProcess());
     datastore.hasMemoryLimit = id % 3 === 2;
     if (settings.hasExpiry && datastore.clock === undefined) this.#expireKeys(id, datastore);
+    if (settings.syncsInBackground && storage === "file") datastore.file ??= new SyncedFile(datastore.stored);
     if (hasSlowDatastores) {
       let lastAt = 0;
       datastore.later = (run) => {
@@ -107,10 +109,22 @@ export class Cluster {
     const { hasReadLeases = false, copiesWithoutTimes = false } = settings;
     const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1, wallDrifts: settings.datacenters === 1 };
     network.start(id, () => {
-      const node = new SimNode({ ...options, hasReadLeases, copiesWithoutTimes, clock });
+      const node = new SimNode({
+        ...options,
+        hasReadLeases,
+        copiesWithoutTimes,
+        clock,
+        syncMs: () => this.#syncMs(id),
+      });
       this.nodes.set(id, node);
       return node;
     });
+  }
+  /** Disks differ, and now and then one hesitates. */
+  #syncMs(id: number): number {
+    if (this.settings.hasFixedDelays) return 1;
+    const usualMs = [0.2, 1, 5, 15][(this.#seed + id * (1 + this.#seed % 3)) % 4]!;
+    return this.random.next() * (this.random.next() < 0.02 ? 100 : 2 * usualMs);
   }
   /** Mostly the extremes. In scripts, only the first node is slow. */
   #driftOf(id: number): number {

@@ -2,8 +2,6 @@
  * Simulated datastores. A datastore is a process of its own, or part of its node. It answers at once, or a little
  * later, and fails in the ways that real ones do.
  */
-import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
-import type { Flushable, Tick } from "../../../core/system/clock.ts";
 import { type ClientCommand, copyCommand, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import {
@@ -17,12 +15,15 @@ import {
   type StoredReplica,
   WITHOUT_VOTE,
 } from "../../../core/effects/replica_datastore.ts";
+import { ByteWriter, decode, encode } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import { readRecord, ReplicaJournal, withVote } from "../../../core/storage/replica_journal.ts";
+import type { Flushable, Tick } from "../../../core/system/clock.ts";
+import { KeptEntries, withKeptEntries } from "../../../protocols/redis/server/kept_entries.ts";
 import { RecentOverwrites } from "../../../protocols/redis/server/recent_overwrites.ts";
 import { ReportedKeys } from "../../../protocols/redis/server/reported_keys.ts";
-import { KeptEntries, withKeptEntries } from "../../../protocols/redis/server/kept_entries.ts";
-import { readRecord, ReplicaJournal, withVote } from "../../../core/storage/replica_journal.ts";
 import { addsData, apply, copyOf, type Data, evaluate, expiryOf, isLease, keysOf, keysOfEffect } from "./data.ts";
+import type { SyncedFile } from "./synced_file.ts";
 
 export type DatastoreState =
   | "ready"
@@ -90,6 +91,8 @@ export class DatastoreProcess implements DatastoreStatus {
   clock: (() => number) | undefined;
   /** The datastore reports to the node that it has deleted an expired key: some time later. */
   onExpired: ((replicaSet: number, key: string) => void) | undefined;
+  /** Set if its fsyncs run in the background. */
+  file: SyncedFile | undefined;
   /** What the file had when it was flushed last. */
   #flushed = new Map<number, Stored>();
   #waiting: Task[] = [];
@@ -232,6 +235,12 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     if (expiry !== undefined || process.later !== undefined) return;
     this.readAt = (command) => Reply.of(evaluate(this.#stored.data, copyCommand(command)).reply!);
   }
+  get syncs(): SyncedFile | undefined {
+    return this.#process.file;
+  }
+  syncOf(read: ClientCommand): number {
+    return this.syncs!.syncOf(keysOf(copyCommand(read)));
+  }
   get canRefuse(): boolean {
     return this.#process.hasMemoryLimit;
   }
@@ -319,6 +328,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
       this.#expire(keysOf(owned));
       const { reply, effects } = evaluate(this.#stored.data, owned);
       for (const effect of effects) apply(this.#stored.data, effect);
+      if (effects.length > 0) this.syncs?.changed(effects.flatMap(keysOfEffect));
       return { reply, effects };
     };
     const answer = () => {
@@ -356,6 +366,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
         const [key] = keys as [string];
         if (effect.kind === EffectKind.Expiry && !this.#stored.data.has(key)) missing.push({ database: 0, key });
         apply(this.#stored.data, effect);
+        this.syncs?.changed(keys);
       }
       return missing;
     };
@@ -385,6 +396,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
   clear(task: ApplyTask): void {
     this.#write(task, (journal) => journal.addAllKeys(), () => {
       this.#stored.data.clear();
+      this.syncs?.changed(undefined);
       this.reported?.clear();
       task.applied(false);
     });
@@ -418,10 +430,12 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     this.#isRecordDue = true;
     journal.onLogChanged();
   }
-  saveState(state: ReplicaState): void {
+  saveState(state: ReplicaState, isUrgent = false): void {
     this.#onLogChanged();
     if (this.#storage !== "log") return;
     this.#stored.state = state;
+    if (isUrgent) this.syncs?.syncNow();
+    else this.syncs?.changed([]);
   }
   keepEntries(after: number | undefined): void {
     if (this.#journal === undefined || (this.#kept === undefined) === (after === undefined)) return;
@@ -445,6 +459,7 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     const stored = this.#stored;
     if (position !== stored.after + stored.entries.length + 1) throw new Error("an entry is stored behind the others");
     stored.entries.push(bytes.slice(start, end));
+    this.syncs?.changed([]);
   }
   trimEntries(after: number, end: number): void {
     if (this.#kept?.end !== end) this.#kept = undefined;
@@ -454,5 +469,6 @@ export class SimDatastore implements ReplicaDatastore, Flushable {
     const skipped = after - stored.after;
     stored.entries = skipped < 0 ? [] : stored.entries.slice(skipped, end - stored.after);
     stored.after = after;
+    this.syncs?.changed([]);
   }
 }

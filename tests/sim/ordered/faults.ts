@@ -2,6 +2,8 @@
 import type { LogReplicaSet } from "../../../core/replication/cluster/log_types.ts";
 import type { Cluster } from "./cluster.ts";
 import type { DatastoreState } from "./datastore.ts";
+import { hasPowerFailures } from "./settings.ts";
+import type { FileContent } from "./synced_file.ts";
 
 // ms since the start
 const FIRST_FAULT = 300;
@@ -72,6 +74,10 @@ export class Faults {
     const { network, settings: { faults, hasReadLeases } } = this.#cluster;
     if (faults === "none") return;
     network.after(FIRST_FAULT, () => faults === "one-pair" ? this.#cutOnePair() : this.#inject());
+    if (hasPowerFailures(this.#cluster.settings)) {
+      network.after(FIRST_FAULT, () => this.#failPower());
+      network.after(FIRST_FAULT, () => this.#takeSnapshot());
+    }
     if (hasReadLeases && faults === "all") network.after(FIRST_FAULT, () => this.#endangerLeases());
   }
   repair(): void {
@@ -163,6 +169,8 @@ export class Faults {
     const isCut = isFlushedLate && isPowerCut && this.#cluster.isQuorum && this.#mayLoseMemory(id);
     if (!isPowerCut && Math.floor(network.now) % 2 === 0) this.#cluster.nodes.get(id)!.finishJournals();
     this.#cluster.crash(id, isPowerCut);
+    const { file } = this.#cluster.datastoreOf(id);
+    if (isPowerCut) file?.reboot(random.next() < 0.7 ? file.durable : file.written);
     // Some stop in order.
     if (isFlushedLate && (isCut || random.next() < 0.7)) this.#cluster.datastoreOf(id).abandonFile(isCut);
     else if (isFlushedLate) this.#cluster.datastoreOf(id).flushFile();
@@ -177,6 +185,40 @@ export class Faults {
     if (this.#isLastCurrent(id)) return;
     network.freeze(id);
     network.after(random.next() * (random.next() < 0.3 ? 1500 : 200), () => network.thaw(id));
+  }
+
+  // ---- Disks
+  /** All machines lose power at one moment, or some of them. */
+  #failPower(): void {
+    const { network, random, ids } = this.#cluster;
+    if (network.now > LAST_FAULT) return;
+    network.after(300 + random.next() * 2000, () => this.#failPower());
+    const share = random.next() < 0.4 ? 1 : random.next();
+    for (const id of ids) if (random.next() < share) this.#crash(id, true);
+  }
+  #takeSnapshot(): void {
+    const { network, random, ids } = this.#cluster;
+    const id = ids[random.below(ids.length)]!;
+    const snapshot = this.#cluster.datastoreOf(id).file!.durable;
+    network.after(200 + random.next() * 1200, () => {
+      if (network.now > LAST_FAULT) return;
+      if (network.isUp(id) && this.#mayLoseMemory(id) && this.#isNoticeable(id, snapshot)) {
+        network.onEvent?.(`the volume of node ${id} goes back to a snapshot`);
+        this.#crash(id, true);
+        this.#cluster.datastoreOf(id).file!.reboot(snapshot);
+      }
+      this.#takeSnapshot();
+    });
+  }
+  /** True if each peer has heard of the node since the snapshot, or the snapshot shows that the peer was down. */
+  #isNoticeable(id: number, snapshot: FileContent): boolean {
+    return this.#cluster.replicaSetsOf(id).every(({ id: replicaSet, replicas }) => {
+      const [own, state] = [replicas.indexOf(id), snapshot.get(replicaSet)?.state];
+      return replicas.every((peer, number) => {
+        const heard = this.#cluster.datastoreOf(peer).file!.durable.get(replicaSet)?.state?.counts?.[own] ?? 0;
+        return peer === id || heard > (state?.counts?.[own] ?? 0) || state?.absent?.includes(number);
+      });
+    });
   }
 
   // ---- Read leases

@@ -41,6 +41,9 @@ function checkCounter(key: string, calls: readonly Call[], data: Data, report: R
     const text = `GET ${key} returned ${value}, expected ${min} to ${writes.length}`;
     if (value < min) report("stale-read", text);
     if (value > writes.length) report("repeated-write", text);
+    else if (value > Number(data.get(key) ?? 0) && read.level !== Consistency.One) {
+      report("lost-write", `GET ${key} returned ${value}, but it is ${data.get(key) ?? 0} in the end`);
+    }
   }
 }
 function mustSee(read: Call, write: Call): boolean {

@@ -4,7 +4,7 @@ import { bugs } from "./bugs.ts";
 import { findAtRandom, findByScript } from "./find_bug.ts";
 import { runScript } from "./script.ts";
 import { type ScriptName, scripts } from "./scripts/mod.ts";
-import { describe, type Settings, settingsOf } from "./settings.ts";
+import { describe, hasPowerFailures, type Settings, settingsOf } from "./settings.ts";
 import { type Result, simulate } from "./simulate.ts";
 import { traceRun } from "./trace.ts";
 import { describeViolation } from "./violations.ts";
@@ -12,6 +12,7 @@ import { describeViolation } from "./violations.ts";
 const HELP = `
   --datacenters    only seeds with two or three datacenters
   --leases         only seeds with read leases and drifting clocks
+  --power          only seeds with power failures of several machines, and volumes that go back
   --bug NAME       break one rule, and run its script, or with --seeds random runs; "all" for each rule
   --list-bugs      print the names of the bugs
   --script NAME    print the messages of a script
@@ -25,7 +26,7 @@ const TRACE_LINES = 12;
 
 export const ordered = commandLineOf({
   help: HELP,
-  flags: ["datacenters", "leases", "list-bugs"],
+  flags: ["datacenters", "leases", "power", "list-bugs"],
   options: ["script", "bug", "trace", "after", "before", "replica-set", "types"],
   seedCount: 300,
   async main(args, seeds) {
@@ -44,8 +45,9 @@ export const ordered = commandLineOf({
     } else if (args.bug !== undefined) await findBugs(args.bug, from, args.seeds === undefined ? undefined : count);
     else if (args.script !== undefined) traceScript(args.script, from);
     else {
-      const isChosen = ({ datacenters, hasReadLeases = false }: Settings) =>
-        (!args.datacenters || datacenters > 1) && (!args.leases || hasReadLeases);
+      const isChosen = (settings: Settings) =>
+        (!args.datacenters || settings.datacenters > 1) && (!args.leases || settings.hasReadLeases === true) &&
+        (!args.power || hasPowerFailures(settings));
       await runAtRandom(seeds, (seed) => isChosen(settingsOf(seed)));
     }
   },

@@ -1,17 +1,18 @@
 /** A node of the simulation: the production code (`RunningLogs`) on a simulated network, clock and datastore. */
-import { ByteWriter } from "../../../core/lib/bytes.ts";
-import type { Flushable } from "../../../core/system/clock.ts";
-import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { CommandKind, emptyCommand, type EntryId, NO_CLIENT } from "../../../core/effects/effect.ts";
 import type { RequestId } from "../../../core/effects/log_entry.ts";
-import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
-import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
-import type { LogReplicaSet, LogTimings } from "../../../core/replication/cluster/log_types.ts";
-import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
+import { ByteWriter } from "../../../core/lib/bytes.ts";
+import { Consistency } from "../../../core/pipeline/consistency.ts";
+import type { Reply as SentReply, ReplySink } from "../../../core/pipeline/reply.ts";
+import { Precedence } from "../../../core/pipeline/request.ts";
 import type { LogSizes } from "../../../core/replication/cluster/log_sizes.ts";
+import type { LogReplicaSet, LogTimings } from "../../../core/replication/cluster/log_types.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
 import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
-import type { Reply as SentReply, ReplySink } from "../../../core/pipeline/reply.ts";
+import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
+import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
+import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
+import type { Flushable } from "../../../core/system/clock.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
 import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
@@ -65,6 +66,8 @@ export interface NodeOptions {
   readonly hasReadLeases: boolean;
   readonly copiesWithoutTimes: boolean;
   readonly clock: ClockOptions;
+  /** The time of the next fsync. */
+  syncMs(): number;
 }
 
 /** Longest time that a report of an expired key takes. */
@@ -133,6 +136,7 @@ export class SimNode implements Process<Packet> {
         keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
       },
     });
+    datastore.file?.open({ after, syncMs: options.syncMs, onSynced: () => this.runningLogs.synced() });
     this.runningLogs.start(id, nodes.filter((node) => node !== id), replicaSets);
     if (!hasExpiry) return;
     datastore.onExpired = (replicaSet, key) =>
@@ -178,9 +182,11 @@ export class SimNode implements Process<Packet> {
       },
       onFailure: () => done(undefined),
     };
-    const repeatable = { ...clientCommand, isRepeatable: clientCommand.kind === CommandKind.Read };
-    const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
     const isRead = clientCommand.kind === CommandKind.Read;
+    // No client has a pipeline.
+    const precedence = isRead ? Precedence.First : Precedence.AfterOthers;
+    const repeatable = { ...clientCommand, isRepeatable: isRead, precedence };
+    const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
     const isLocalRead = isRead && level === Consistency.One;
     // As core/coordinator/local_reader.ts does it, for the embedded engine. Only some reads are brief enough.
     const mayUseLease = isRead && level === Consistency.Quorum && this.#options.logStorage === "log";

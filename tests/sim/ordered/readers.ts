@@ -1,6 +1,6 @@
 /**
  * A client at every node of the first datacenter that reads a counter all the time, so that primaries keep a read lease,
- * and one that increments it. A read must return at least what any reply had shown before it was sent.
+ * and reads meet fsyncs. Another one increments it. A read must return at least what any reply had shown before it was sent.
  */
 import { sendToAnyNode } from "./clients.ts";
 import type { Cluster } from "./cluster.ts";

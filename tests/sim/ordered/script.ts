@@ -62,6 +62,7 @@ export class ScriptRun extends ScriptedCluster {
 
   /** Ends all faults, lets the replicas catch up, and runs the checks. */
   finish(): void {
+    if (this.cluster.settings.syncsInBackground) this.stallDisks(this.replicas, false);
     this.repair();
     this.wait(SETTLE_MS);
     const difference = findDifference(this.cluster, REPLICA_SET);

@@ -16,6 +16,7 @@ import type { Command, Data, Reply } from "./data.ts";
 import type { DatastoreState, Remains } from "./datastore.ts";
 import { MessageText } from "./message_text.ts";
 import { BASIC_SETTINGS, type Settings } from "./settings.ts";
+import type { FileContent, SyncedFile } from "./synced_file.ts";
 
 export const REPLICA_SET = 0;
 const NAMES = ["ABCDE", "XYZ", "PQR"];
@@ -73,6 +74,29 @@ export class ScriptedCluster {
   submit(node: string, level: Consistency, command: Command, done: (reply: Reply | undefined) => void): void {
     const id = this.idOf(node);
     this.cluster.event(id, () => this.cluster.nodes.get(id)!.submit(REPLICA_SET, command, level, done));
+  }
+
+  // ---- Disks, with `syncsInBackground`
+  #fileOf(node: string): SyncedFile {
+    return this.cluster.datastoreOf(this.idOf(node)).file!;
+  }
+  /** No background fsync ends until the power fails, or the script is over. */
+  stallDisks(nodes: string, isStalled = true): void {
+    for (const node of nodes) this.#fileOf(node).isStalled = isStalled;
+  }
+  losePower(nodes: string): void {
+    for (const node of nodes) {
+      this.cluster.crash(this.idOf(node), true);
+      this.#fileOf(node).reboot();
+    }
+    this.stallDisks(nodes, false);
+  }
+  snapshot(node: string): FileContent {
+    return this.#fileOf(node).durable;
+  }
+  /** For a node that is down. */
+  restore(node: string, snapshot: FileContent): void {
+    this.#fileOf(node).reboot(snapshot);
   }
 
   // ---- Time

@@ -25,6 +25,11 @@ export interface Settings {
    * changes. Only for `file`.
    */
   readonly isFlushedLate: boolean;
+  /**
+   * The default of real nodes: entries count when a background fsync has covered them. Any set of machines can lose
+   * power, and a volume can go back to a snapshot. Only for `file`.
+   */
+  readonly syncsInBackground?: boolean;
   /** Faults come ten times as often, and every fourth message is slow. */
   readonly isStorm: boolean;
   /** Clients pause for up to 700 ms between requests, not for up to 50 ms. */
@@ -102,6 +107,7 @@ export function settingsOf(seed: number): Settings {
     faults: storage === "datastore" && faults !== "processes" && faults !== "all" ? "datastores" : faults,
     hasJournal: storage === "datastore" && seed % 3 !== 1,
     isFlushedLate: false,
+    syncsInBackground: storage === "file" && seed % 19 > 3,
     isStorm: seed % 4 === 0,
     hasSlowClients: seed % 5 < 2,
     hasShortLogs: seed % 3 === 0,
@@ -133,6 +139,10 @@ export function settingsOf(seed: number): Settings {
   return { ...several, hasShortLogs, hasArchive, hasResets, hasReadLeases };
 }
 
+export function hasPowerFailures({ syncsInBackground = false, storage, level, faults }: Settings): boolean {
+  return syncsInBackground && storage === "file" && level !== Consistency.One && ["processes", "all"].includes(faults);
+}
+
 export function describe(settings: Settings): string {
   const { datacenters, level, racks, storage, faults, isStorm, hasSlowClients, hasShortLogs } = settings;
   const details = [
@@ -142,6 +152,7 @@ export function describe(settings: Settings): string {
     `storage: ${storage}${settings.hasJournal ? " with a journal" : ""}`,
     `faults: ${faults}`,
     settings.isFlushedLate && "flushed late",
+    settings.syncsInBackground === true && "background fsyncs",
     isStorm && "storm",
     hasSlowClients && "slow clients",
     hasShortLogs && `short logs${settings.hasArchive ? " with an archive" : ""}`,

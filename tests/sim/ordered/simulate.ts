@@ -1,13 +1,14 @@
 /** One random run: a cluster, its clients, faults, and the checks of violations.ts. The seed decides everything. */
+import { Consistency } from "../../../core/pipeline/consistency.ts";
 import { VersionVector } from "../../../core/replication/log/version_vector.ts";
 import { checkLog, findDifference } from "./checks.ts";
+import { type Figures, SharedWork } from "./clients.ts";
 import { Cluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
+import { Leases } from "./leases.ts";
 import { startReaders } from "./readers.ts";
 import { startResets } from "./resets.ts";
 import { type Settings, settingsOf } from "./settings.ts";
-import { type Figures, SharedWork } from "./clients.ts";
-import { Leases } from "./leases.ts";
 import { Streams } from "./streams.ts";
 import type { Report, Violation } from "./violations.ts";
 import { LAST_REQUEST, Workload } from "./workload.ts";
@@ -77,7 +78,11 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     for (const id of ids) cluster.start(id);
     for (const workload of [...workloads, ...leases, ...streams]) workload.start();
     if (settings.hasResets) { for (const id of REPLICA_SETS) startResets(cluster, id); }
-    if (settings.hasReadLeases) { for (const id of REPLICA_SETS) startReaders(cluster, id, reportIn(id)); }
+    if (settings.hasReadLeases || (settings.syncsInBackground && settings.level === Consistency.Quorum)) {
+      for (const id of REPLICA_SETS) {
+        startReaders(cluster, id, reportIn(id));
+      }
+    }
     faults.start();
     network.clock.advanceTo(LAST_REQUEST + 1000);
     faults.repair();
