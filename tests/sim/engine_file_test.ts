@@ -7,7 +7,10 @@
  *
  * - everything as it was at the end of some tick, and no earlier tick than the last one that had to be flushed;
  * - a replica with a vote only if nothing is missing that was acknowledged;
- * - the vote of the replica with `full`, and after an orderly stop.
+ * - the vote of the replica with `full`, and after an orderly stop, unless its last write is torn. The vote may wait
+ *   for the peers' word.
+ *
+ * In most runs, `full` fsyncs in the background, as in a node. A tick is then acknowledged when its fsync is done.
  *
  * `DYNOMITE_SIM_SEEDS=2000` runs 2,000 seeds.
  */
@@ -20,6 +23,7 @@ import { Engine } from "../../core/storage/embedded/mod.ts";
 import { KeyType } from "../../core/storage/embedded/schema.ts";
 import { readValue, writeValue } from "../../core/storage/embedded/values.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
+import { silentLogger } from "../../core/system/logger.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
@@ -73,6 +77,10 @@ function stateOf(promised: number): ReplicaState {
   return { ...vote, isConsistent: true, isCopying: false, lateEntries: 0, epochs, base: { version: [], timestamp: 0 } };
 }
 
+function hasVote(state: ReplicaState | undefined): boolean {
+  return state?.canVote === true || state?.isSuspended === true;
+}
+
 class DiskError extends Error {}
 
 class Run {
@@ -83,6 +91,11 @@ class Run {
   readonly #disk: SimDisk;
   /** With a limit, values are only in the file. */
   readonly #maxMemoryBytes: number;
+  readonly #syncsInBackground: boolean;
+  /** The ticks that wait for their fsyncs. */
+  #unsynced: { readonly index: number; readonly sync: number }[] = [];
+  /** The engine that was opened last has cut off an invalid batch. */
+  #isTorn = false;
   #level: Synchronous;
   #engine!: Engine;
   #executor!: RedisExecutor;
@@ -107,6 +120,7 @@ class Run {
     this.#disk = new SimDisk(new SeededRandom(seed + 1));
     this.#disk.onStep = (step) => this.#onStep(step);
     this.#level = synchronousLevels[seed % 3]!;
+    this.#syncsInBackground = seed % 5 !== 0;
     this.#maxMemoryBytes = seed % 4 === 0 ? 1 : 0;
   }
 
@@ -134,6 +148,8 @@ class Run {
   #onStep(step: string): void {
     const kind = step.split(" ")[0]!;
     this.steps.set(kind, (this.steps.get(kind) ?? 0) + 1);
+    // The start has found a torn write.
+    if (step === `truncate ${PATH}-seal`) this.#keepsVote = false;
     this.#check(step);
     const fault = this.#fault;
     if (fault === undefined || fault.stepsLeft-- > 0) return;
@@ -163,9 +179,9 @@ class Run {
     if (found < oldest) assertEquals(textOf(model), this.#history[oldest]);
     const state = engine.file!.logs.load(REPLICA_SET)?.state;
     if (state === undefined) return model;
-    const trust = [state.canVote, state.knowsPromises, state.candidateFor >= 0];
+    const trust = [state.canVote, state.knowsPromises, state.candidateFor >= 0].map((is) => is || hasVote(state));
     if (found < this.#acknowledged) assertEquals(trust, [false, false, false], "it has forgotten a tick");
-    if (this.#keepsVote && !this.#hasSealFailed) {
+    if (this.#keepsVote && !this.#hasSealFailed && !this.#isTorn) {
       assertEquals(trust, [true, true, true], "it has no reason to lose its vote");
     }
     return model;
@@ -174,7 +190,15 @@ class Run {
   // ---- Starting and stopping
   #open(files: FileSystem): Engine {
     const options = { path: PATH, synchronous: this.#level, maxMemoryBytes: this.#maxMemoryBytes };
-    return new Engine({ ...options, files, clock: this.#clock, random: new SeededRandom(1) });
+    this.#isTorn = false;
+    const notice = (text: string) => void (this.#isTorn ||= text.includes("incomplete write"));
+    return new Engine({
+      ...options,
+      files,
+      logger: { ...silentLogger, notice },
+      clock: this.#clock,
+      random: new SeededRandom(1),
+    });
   }
   #start(): void {
     if (this.#level !== "full") this.#keepsVote = false;
@@ -190,9 +214,15 @@ class Run {
     } while (this.#hasEnded);
     this.#executor = new RedisExecutor(this.#engine, protocol);
     this.#model = this.#checkEngine(this.#engine, this.#hasLostPower ? this.#flushed : this.#acknowledged);
+    const { syncs } = this.#engine.file!;
+    this.#unsynced = [];
+    if (this.#syncsInBackground) {
+      syncs.onEnd = () => void (syncs === this.#engine.file!.syncs && this.#acknowledgeSynced());
+    }
     // A vote that has survived a kill relies on the page cache until the file changes.
-    this.#hasVote =
-      this.#open(this.#disk.afterPowerFailure(1).files).file!.logs.load(REPLICA_SET)?.state.canVote === true;
+    this.#hasVote = hasVote(this.#open(this.#disk.afterPowerFailure(1).files).file!.logs.load(REPLICA_SET)?.state) &&
+      hasVote(this.#engine.file!.logs.load(REPLICA_SET)?.state);
+    this.#keepsVote &&= this.#hasVote;
     this.#hasLostPower = false;
     // A replica tells others what it has found.
     this.#history = [textOf(this.#model)];
@@ -234,13 +264,21 @@ class Run {
   #tick(change: () => void): void {
     change();
     const index = this.#history.push(textOf(this.#model)) - 1;
-    const { hasChanges } = this.#engine;
+    const { syncs, condition } = this.#engine.file!;
+    const sync = syncs.latest;
     this.#engine.commit();
-    if (this.#hasEnded || this.#engine.file!.condition.isBehind) return;
-    this.#acknowledged = index;
-    if (this.#level !== "full") return;
-    if (hasChanges) this.#flushed = index;
-    this.#keepsVote = this.#hasVote;
+    if (this.#hasEnded || condition.isBehind) return;
+    if (this.#level !== "full") return void (this.#acknowledged = index);
+    this.#unsynced.push({ index, sync });
+    this.#acknowledgeSynced();
+  }
+  #acknowledgeSynced(): void {
+    const last = this.#unsynced.findLast(({ sync }) => sync <= this.#engine.file!.syncs.done);
+    if (last === undefined || this.#hasEnded) return;
+    this.#flushed = Math.max(this.#flushed, last.index);
+    this.#acknowledged = Math.max(this.#acknowledged, last.index);
+    this.#unsynced = this.#unsynced.filter(({ index }) => index > last.index);
+    if (this.#level === "full" && last.index === this.#history.length - 1) this.#keepsVote = this.#hasVote;
   }
   #change(): void {
     for (let count = 1 + this.#random.below(3); count > 0; count--) {
@@ -329,7 +367,7 @@ Deno.test("a replica keeps its vote when it is started after an orderly stop, an
       clock: new SimClock(),
       random: new SeededRandom(1),
     });
-  const canVote = ({ file }: Engine) => file!.logs.load(REPLICA_SET)!.state.canVote;
+  const canVote = ({ file }: Engine) => hasVote(file!.logs.load(REPLICA_SET)!.state);
   let engine = open();
   engine.file!.logs.saveState(REPLICA_SET, stateOf(1));
   engine.commit();

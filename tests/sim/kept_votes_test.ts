@@ -51,7 +51,6 @@ Deno.test("further restarts don't return a vote that a power failure has taken",
   cluster.disks[1]!.losePower(0);
   for (const end of ["crash", "crash", "stop"] as const) {
     await cluster[end](1);
-    assertEquals(isMapDurable(cluster), true);
     assertMatch(await writeWith(cluster, 1), /^-.*rack3/);
   }
 });
@@ -65,6 +64,7 @@ Deno.test("a node that is killed after a failed flush has no vote", async () => 
     throw new Error("Input/output error");
   };
   assertEquals(await writeWith(cluster), "2");
+  await cluster.clock.run(2000);
   await cluster.crash(1);
   assertMatch(await writeWith(cluster, 1), /^-.*rack3/);
 });

@@ -202,7 +202,7 @@ class Run {
 }
 
 for (const seed of simSeeds(12)) {
-  const level = (["normal", "off", "normal", "full", "normal"] as const)[seed % 5]!;
+  const level = (["full", "off", "normal", "full", "full"] as const)[seed % 5]!;
   const [rackCount, nodes] = seed % 24 === 12 ? [3, 2] : seed % 24 === 6 ? [5, 1] : seed % 6 === 1 ? [2, 1] : [3, 1];
   Deno.test(`power failures lose no acknowledged write (${rackCount} racks of ${nodes}, ${level}, seed ${seed})`, async () => {
     await using cluster = await start(racks(rackCount, nodes), seed, { dataStoreSync: level });
@@ -244,13 +244,36 @@ Deno.test("a majority goes on after an orderly stop of all nodes", async () => {
   assertEquals(await writeWithTwoOfThree(cluster, (index) => cluster.stop(index)), "2");
 });
 
-Deno.test("a majority goes on after a power failure of all machines, with data_store_sync: full", async () => {
-  await using cluster = await start(racks(3), 1, { dataStoreSync: "full" });
+Deno.test("a majority goes on after a power failure of all machines", async () => {
+  await using cluster = await start(racks(3), 1);
   assertEquals(await writeWithTwoOfThree(cluster, (index) => losePower(cluster, index)), "2");
 });
 
+for (const state of ["running", "stopped"]) {
+  Deno.test(`a snapshot of a ${state} node's volume completes no majority`, async () => {
+    await using cluster = await start(racks(3), 1);
+    assertEquals(await cluster.call(0, "INCR", "count"), "1");
+    if (state === "stopped") await cluster.stop(1);
+    const snapshot = cluster.disks[1]!.afterPowerFailure(1);
+    if (state === "stopped") await cluster.restart(1);
+    assertEquals(await cluster.call(0, "INCR", "count"), "2");
+    await cluster.clock.run(3000);
+    await cluster.stop(2);
+    assertEquals(await cluster.call(0, "INCR", "count"), "3");
+    await Promise.all([cluster.crash(0), cluster.crash(1)]);
+    cluster.disks[1] = snapshot;
+    for (const index of [1, 2]) await cluster.restart(index);
+    await cluster.clock.run(8000);
+    assertMatch(await cluster.call(2, "GET", "count"), /^-.*rack1/);
+    assertMatch(cluster.logger.lines.join("\n"), /has gone back in time.*: rack3 \(.*\) has seen newer writes/);
+    await cluster.restart(0);
+    await untilComplete(cluster);
+    assertEquals(await cluster.engines("GET", "count"), ["3", "3", "3"]);
+  });
+}
+
 Deno.test("after a power failure of all machines, the log names the missing node, which an empty one replaces by consent", async () => {
-  await using cluster = await start(racks(3), 1);
+  await using cluster = await start(racks(3), 1, { dataStoreSync: "normal" });
   assertMatch(await writeWithTwoOfThree(cluster, (index) => losePower(cluster, index)), /^-.*rack3/);
   const lines = cluster.logger.lines.filter((line) => line.includes("too few replicas can vote"));
   assertMatch(lines.at(-1)!, /^warn: waiting for rack3 \(.*because rack[12] \(.*\), this node may have lost/);

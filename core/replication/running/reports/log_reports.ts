@@ -81,6 +81,7 @@ export class LogReports {
       (peer) => led.some((id) => table.coordinatorOf(id)!.replica!.primary.followers.has(peer)),
       now,
     );
+    this.votes.reportRollback(table.replicas);
     this.votes.update(led.map((id) => table.coordinatorOf(id)!.replica!), now);
     const isKnown = led.join() === this.#sentLed;
     // When the last follower has caught up, one empty list is still sent to clear the previous report.

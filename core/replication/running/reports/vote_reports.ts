@@ -1,4 +1,7 @@
-/** Warns in the node log when a shard waits for nodes that are down, because too few running ones can vote. */
+/**
+ * Warns in the node log when this node has gone back in time, and when a shard waits for nodes that are down, because
+ * too few running ones can vote.
+ */
 import type { Logger } from "../../../system/logger.ts";
 import type { LogReplica } from "../../replica/log_replica.ts";
 import { describeReplica } from "../../requests/replica_failures.ts";
@@ -14,6 +17,17 @@ export class VoteReports {
 
   constructor(logger: Logger) {
     this.#logger = logger;
+  }
+
+  reportRollback(replicas: readonly LogReplica[]): void {
+    const accused = replicas.find(({ witnesses }) => witnesses.accuser !== undefined);
+    if (accused === undefined) return;
+    this.#logger.warn(
+      "this node has gone back in time, as after a restore of its volume: {peer} has seen newer writes of it. It has " +
+        "no vote until it has caught up with the other racks",
+      { peer: describeReplica(accused.node.describe(accused.witnesses.accuser!)) },
+    );
+    for (const { witnesses } of replicas) witnesses.accuser = undefined;
   }
 
   /** To be called once a second. `led`: the replicas of this node that are primaries. */

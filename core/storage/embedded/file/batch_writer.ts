@@ -75,6 +75,10 @@ export class BatchWriter {
   get isDurable(): boolean {
     return this.#synchronous === "full";
   }
+  /** True if `commit` itself has to wait for the fsync, because nobody would hear of its end. */
+  get isBlocking(): boolean {
+    return this.isDurable && this.syncs.onEnd === undefined;
+  }
   get isFailing(): boolean {
     return this.#condition.problem !== undefined || this.#condition.isBehind || this.#condition.isClosed;
   }
@@ -98,7 +102,7 @@ export class BatchWriter {
   #write(): void {
     const { out, segment } = this.#buffer;
     // While the disk fails, each tick has to know whether its changes are safe.
-    const isSynced = this.#isFlushDue || (this.isDurable && this.isFailing);
+    const isSynced = this.#isFlushDue || this.isBlocking || (this.isDurable && this.isFailing);
     try {
       if (this.#condition.abandonedFor !== undefined) throw this.#condition.abandonedFor;
       assert(
@@ -114,7 +118,7 @@ export class BatchWriter {
     }
     this.#condition.failedLength = 0;
     if (this.#expected !== undefined) this.#expected.bytes = Math.max(0, this.#expected.bytes - out.length);
-    if (this.isDurable && out.length < this.#zeros.length / WRITES_AHEAD_MIN) this.#extendAhead();
+    if (this.isDurable && !isSynced && out.length < this.#zeros.length / WRITES_AHEAD_MIN) this.#extendAhead();
     this.#buffer.clear();
     this.syncs.wrote(isSynced);
     if (!this.#isFlushDue) return;

@@ -25,7 +25,7 @@ export class GroupSyncs implements SyncProgress {
   runningSince: number | undefined;
   /** The number of fsyncs that replies have waited for, and their total time. */
   readonly awaited = { count: 0, ms: 0 };
-  /** Called when an fsync has ended, even with an error. No tick is in progress then. */
+  /** Called when an fsync has ended, even with an error. Without it, each commit waits for a required fsync. */
   onEnd: (() => void) | undefined;
   readonly #file: SyncedFile;
   readonly #buffer: ChangeBuffer;
@@ -66,7 +66,7 @@ export class GroupSyncs implements SyncProgress {
     this.#written = this.next;
     if (!isSynced) return;
     this.done = this.#buffer.keys.nextSync++;
-    if (this.#file.isDurable) queueMicrotask(() => this.onEnd?.());
+    if (this.#file.isDurable && this.onEnd !== undefined) queueMicrotask(this.onEnd);
   }
   /** Begins an fsync if one is needed. To be called after each commit, even a failed one, and every now and then. */
   resume(): void {

@@ -55,7 +55,8 @@ export class Rotation {
     return !this.#steps.isEmpty && this.#mayLag;
   }
   get #mayLag(): boolean {
-    return this.#space.isAmple && this.#condition.problem === undefined && this.#segments.damage === undefined;
+    return !this.#writer.isBlocking && this.#space.isAmple && this.#condition.problem === undefined &&
+      this.#segments.damage === undefined;
   }
   /** Continues the planned steps, in the background if possible. */
   runSteps(): void {

@@ -145,6 +145,16 @@ export class Seal implements Syncable {
       // The seal expires.
     }
   }
+  /**
+   * To be called before an invalid batch is removed. Unless a killed process has left it, it may have been fsynced, and
+   * damaged later. So the seal is broken, which later starts see too.
+   */
+  noteCut(): void {
+    if (this.#record === undefined || (this.#cache !== NO_CACHE && this.#record.cache === this.#cache)) return;
+    this.#record = undefined;
+    this.#file!.truncate(0);
+    this.#file!.flush();
+  }
   close(): void {
     this.#file?.close();
     this.#record = undefined;

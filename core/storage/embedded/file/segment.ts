@@ -69,6 +69,8 @@ export class Segment {
   synced = 0;
   /** Called when an fsync fails, or `read` finds an end that a killed process can't have left. */
   onLostWrites: (() => void) | undefined;
+  /** Called before `read` removes an invalid batch. */
+  onCut: (() => void) | undefined;
   /** Called before each fsync. Its result is called when that has succeeded. */
   timeSync: (() => () => void) | undefined;
   #pages: PageChecksums;
@@ -216,8 +218,10 @@ export class Segment {
     const tail = new Uint8Array(rest);
     const isRead = mayEndEarly && readPart(this.#file, tail, this.size) === rest;
     if (!isRead || this.#isDamaged(tail)) throw this.#damageAt(this.size);
+    const isHole = rest >= BATCH_HEAD_BYTES && equalBytes(tail, 0, BATCH_HEAD_BYTES, endlessBatchHead(this.size));
+    if (!isHole) this.onCut?.();
     this.#removeTorn();
-    return rest >= BATCH_HEAD_BYTES && equalBytes(tail, 0, BATCH_HEAD_BYTES, endlessBatchHead(this.size)) ? 0 : rest;
+    return isHole ? 0 : rest;
   }
   /** True if a valid batch in the file's last `bytes` shows that the invalid batch had already been fsynced. */
   #isDamaged(bytes: Uint8Array): boolean {

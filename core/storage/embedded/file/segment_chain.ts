@@ -64,6 +64,7 @@ export class SegmentChain {
   useLast(): void {
     this.#buffer.segment = slotOfSegment(this.last.number);
     this.last.timeSync = this.#timeSync;
+    this.last.onCut = () => this.#seal.noteCut();
     this.last.onLostWrites = () => this.#seal.distrustCache();
   }
 

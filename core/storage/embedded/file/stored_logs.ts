@@ -130,7 +130,7 @@ export class StoredLogs {
     else this.delete(MAP);
     this.#writer.flushTick();
   }
-  /** False if the map comes from copied files, so that its vote may be outdated (`MapStore.isDurable`). */
+  /** False if the files may be a copy or a snapshot, so that the map's vote may be outdated (`MapStore.isDurable`). */
   get isMapDurable(): boolean {
     return !this.#isMapCopied;
   }
@@ -184,11 +184,11 @@ export class StoredLogs {
     if (log === undefined || (isUrgent && this.#isDurable)) this.#writer.flushTick();
     this.create(replicaSet, log?.after ?? 0, this.#encode(state));
   }
-  #encode(state: ReplicaState): Uint8Array {
+  #encode(state: ReplicaState, isDurable = this.#isDurable): Uint8Array {
     const out = this.#out;
     out.clear();
     stateCodec.write(state, out);
-    addedFlag.write(this.#isDurable, out);
+    addedFlag.write(isDurable, out);
     addedFlag.write(true, out);
     const { isSuspended = false, counts = [], absent = [] } = state;
     if (isSuspended || counts.length + absent.length > 0) witnessCodec.write({ isSuspended, counts, absent }, out);
@@ -197,27 +197,27 @@ export class StoredLogs {
   /**
    * Revokes the votes of replicas that may have lost writes, and returns the reason if a vote was revoked. Suspends
    * them if the files may be a snapshot. Call it once, after the file has been loaded. `isCut`: it ended with an
-   * invalid batch, which may have been fsynced, and damaged later.
+   * invalid batch.
    */
   revokeUnsafeVotes(provenance: Provenance, isCut: boolean): string | undefined {
     const states = this.#states();
     const mark = this.#logs.get(MAP)?.after ?? MapMark.Unsealed;
     const needsSeal = states.length > 0 ? states.some(({ isSealed }) => isSealed) : mark !== MapMark.Unsealed;
     const isCopy = provenance === "outdated" || (provenance === "unknown" && needsSeal);
-    this.#isMapCopied = isCopy || mark === MapMark.Copied;
+    this.#isMapCopied = isCopy || mark === MapMark.Copied || (needsSeal && provenance !== "complete");
     let isRevoked = false;
     for (const { replicaSet, state, isDurable, isSealed } of states) {
       if (isSealed && provenance === "complete") continue;
       const hasVote = state.canVote || state.isSuspended === true;
-      const isSafe = isDurable && !isCopy && !isCut;
+      const isSafe = isDurable && !isCopy;
       if (isSafe && !hasVote) continue;
-      this.restoreState(replicaSet, 0, this.#encode({ ...state, ...WITHOUT_VOTE, isSuspended: isSafe }));
+      this.restoreState(replicaSet, 0, this.#encode({ ...state, ...WITHOUT_VOTE, isSuspended: isSafe }, isSafe));
       isRevoked ||= hasVote && !isSafe;
     }
     if (!isRevoked) return undefined;
-    if (isCopy) return "it is a copy, or was changed while the node was down";
-    return isCut
-      ? "its last write is incomplete or damaged"
+    if (isCut) return "its last write is incomplete or damaged";
+    return isCopy
+      ? "it is a copy, or was changed while the node was down"
       : "unclean shutdown, and a power failure can't be ruled out";
   }
   /** Sets whether everything that replicas tell their peers is fsynced first. The change is fsynced with this tick. */
