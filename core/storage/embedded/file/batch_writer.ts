@@ -119,6 +119,7 @@ export class BatchWriter {
     this.#condition.failedLength = 0;
     if (this.#expected !== undefined) this.#expected.bytes = Math.max(0, this.#expected.bytes - out.length);
     if (this.isDurable && !isSynced && out.length < this.#zeros.length / WRITES_AHEAD_MIN) this.#extendAhead();
+    if (isSynced) this.#markSynced();
     this.#buffer.clear();
     this.syncs.wrote(isSynced);
     if (!this.#isFlushDue) return;
@@ -130,6 +131,15 @@ export class BatchWriter {
     if (last.holeBytes > this.#zeros.length / 2 || !this.#space.isAmple || this.isFailing) return;
     try {
       last.extendHole(this.#zeros);
+    } catch (error) {
+      rethrowIfBug(error);
+      // If the problem lasts, the next write reports it.
+    }
+  }
+  #markSynced(): void {
+    if (!this.isDurable || this.isBlocking || this.#condition.isClosed) return;
+    try {
+      this.#segments.last.markSynced();
     } catch (error) {
       rethrowIfBug(error);
       // If the problem lasts, the next write reports it.
@@ -163,6 +173,7 @@ export class BatchWriter {
   endExpectation(now: number): void {
     if (this.#expected === undefined || now - this.#expected.at < EXPECTED_MS) return;
     this.#segments.last.removeHole();
+    this.#markSynced();
     this.#expected = undefined;
     this.#seal.renew(this.#segments.sealed);
   }
@@ -185,6 +196,7 @@ export class BatchWriter {
       if (!this.#condition.isClosed) this.#condition.fail(error);
       return false;
     }
+    this.#markSynced();
     // The system reports a failure to only one of two concurrent fsyncs.
     return this.#condition.problem === undefined;
   }

@@ -1,7 +1,7 @@
 /**
  * One segment of the data file, in the format of segment_format.ts. All that is read from it is checked first.
  *
- * The header and each batch record how much of the file was fsynced when they were written. So startup can tell the two
+ * The header, each batch and the head of the hole record how much of the file was fsynced when they were written. So startup can tell the two
  * reasons for an invalid batch apart. If its offset was fsynced, the file is damaged. Otherwise the process or the
  * machine has stopped before the batch was complete, and the rest of the file is cut off.
  *
@@ -15,7 +15,7 @@
 import { randomInt } from "node:crypto";
 import { assert, rethrowIfBug } from "../../../lib/assert.ts";
 import { BinaryReader, integer } from "../../../lib/binary_codec.ts";
-import { equalBytes, NO_BYTES } from "../../../lib/bytes.ts";
+import { NO_BYTES } from "../../../lib/bytes.ts";
 import type { FileStatus, FileSystem, OpenFile } from "../../../system/file_system.ts";
 import { FileDamage } from "./damage.ts";
 import { type FileStep, runStep } from "./ordered_steps.ts";
@@ -31,6 +31,7 @@ import {
   FORMAT_VERSION,
   type Header,
   HEADER_BYTES,
+  isEndlessHead,
   sizeOfHeader,
   syncedOfBatch,
   writeBatchHead,
@@ -67,6 +68,8 @@ export class Segment {
   damage: FileDamage | undefined;
   /** The number of bytes that are known to be fsynced. */
   synced = 0;
+  /** After `read`: the most that the file itself has recorded as fsynced. */
+  recordedSynced = 0;
   /** Called when an fsync fails, or `read` finds an end that a killed process can't have left. */
   onLostWrites: (() => void) | undefined;
   /** Called before `read` removes an invalid batch. */
@@ -188,6 +191,7 @@ export class Segment {
     this.size = sizeOfHeader(this.header);
     this.#pages = new PageChecksums(this.size);
     this.#digest = 0;
+    this.recordedSynced = Math.max(this.size, this.header.extension?.flushed ?? 0);
     let bytes = new Uint8Array(Math.min(READ_BYTES, fileBytes));
     let start = 0;
     let length = 0;
@@ -195,6 +199,7 @@ export class Segment {
       const end = batchEnd(bytes, start, length, this.size);
       if (end > 0 && end <= length) {
         this.#add(bytes, start, end);
+        this.recordedSynced = Math.max(this.recordedSynced, syncedOfBatch(bytes, start));
         visit(bytes, start + BATCH_HEAD_BYTES, end, this.size - end);
         start = end;
         continue;
@@ -218,18 +223,19 @@ export class Segment {
     const tail = new Uint8Array(rest);
     const isRead = mayEndEarly && readPart(this.#file, tail, this.size) === rest;
     if (!isRead || this.#isDamaged(tail)) throw this.#damageAt(this.size);
-    const isHole = rest >= BATCH_HEAD_BYTES && equalBytes(tail, 0, BATCH_HEAD_BYTES, endlessBatchHead(this.size));
-    if (!isHole) this.onCut?.();
+    const isHole = isEndlessHead(tail, 0, this.size);
+    if (isHole) this.recordedSynced = Math.max(this.recordedSynced, syncedOfBatch(tail, 0));
+    else this.onCut?.();
     this.#removeTorn();
     return isHole ? 0 : rest;
   }
-  /** True if a valid batch in the file's last `bytes` shows that the invalid batch had already been fsynced. */
+  /** True if a valid head in the file's last `bytes` shows that the invalid batch had already been fsynced. */
   #isDamaged(bytes: Uint8Array): boolean {
     const rest = bytes.length;
     for (let i = 0; i + BATCH_HEAD_BYTES <= rest; i++) {
       if (syncedOfBatch(bytes, i) <= this.size) continue;
       const end = batchEnd(bytes, i, rest, this.size + i);
-      if (end > 0 && end <= rest) return true;
+      if (end > 0 && (end <= rest || isEndlessHead(bytes, i, this.size + i))) return true;
     }
     return false;
   }
@@ -299,7 +305,7 @@ export class Segment {
     writeBatchHead(bytes, this.size, this.synced);
     this.#isTorn = true;
     const end = this.size + bytes.length;
-    if (end < this.#holeEnd) this.#file.write(endlessBatchHead(end), end);
+    if (end < this.#holeEnd) this.#file.write(endlessBatchHead(end, this.synced), end);
     else this.#holeEnd = 0;
     this.#file.write(bytes, this.size);
     if (isSynced) this.#flush();
@@ -317,10 +323,21 @@ export class Segment {
     const isNew = this.holeBytes === 0;
     const start = Math.max(this.size + BATCH_HEAD_BYTES, this.#holeEnd);
     this.#isTorn = true;
-    if (isNew) this.#file.write(endlessBatchHead(this.size), this.size);
+    if (isNew) this.#file.write(endlessBatchHead(this.size, this.synced), this.size);
     this.#file.write(zeros, start);
     this.#isTorn = false;
     this.#holeEnd = start + zeros.length;
+  }
+  /**
+   * Records the fsynced size in the head of the hole, so that even damage to the last batch isn't taken for an
+   * incomplete write. Unlike the header, that head shares its page with the next batch, and costs the disk nothing.
+   */
+  markSynced(): void {
+    if (this.#isTorn) return;
+    this.#isTorn = true;
+    this.#file.write(endlessBatchHead(this.size, this.synced), this.size);
+    this.#isTorn = false;
+    this.#holeEnd = Math.max(this.#holeEnd, this.size + BATCH_HEAD_BYTES);
   }
   /** Must be called, and followed by an fsync, before another segment takes this one's name. */
   removeHole(): void {

@@ -18,6 +18,7 @@ const MAGIC = encode("DynoData");
 export const FORMAT_VERSION = 2;
 /** The size of the head in front of a batch's changes. */
 export const BATCH_HEAD_BYTES = 22;
+const ENDLESS = 2 ** 32 - 1;
 const BASE_BYTES = 37;
 const CHECKSUM_AT = BASE_BYTES - 4;
 const EXTENSION_FIELDS = ["flushed", "lineage", "predecessor", "file"] as const;
@@ -105,12 +106,22 @@ export function writeBatchHead(batch: Uint8Array, offset: number, synced: number
   writeFixed(synced, batch, 15);
   writeLength(crc32(batch.subarray(8)), batch, 4);
 }
-/** The head of a batch at `offset` that no file is long enough for, so that what follows counts as incomplete. */
-export function endlessBatchHead(offset: number): Uint8Array {
+/**
+ * The head of a batch at `offset` that no file is long enough for, so that what follows counts as incomplete. Its
+ * checksum covers only itself.
+ */
+export function endlessBatchHead(offset: number, synced: number): Uint8Array {
   const head = new Uint8Array(BATCH_HEAD_BYTES);
-  writeLength(2 ** 32 - 1, head, 0);
-  writeFixed(offset, head, 8);
+  writeBatchHead(head, offset, synced);
+  writeLength(ENDLESS, head, 0);
   return head;
+}
+/** True if such a head is at `start` in `bytes`, which has the offset `offset` in its file. Before 0.8, it has no checksum. */
+export function isEndlessHead(bytes: Uint8Array, start: number, offset: number): boolean {
+  if (bytes.length - start < BATCH_HEAD_BYTES || readLength(bytes, start) !== ENDLESS) return false;
+  if (readFixed(bytes, start + 8) !== offset) return false;
+  const checksum = crc32(bytes.subarray(start + 8, start + BATCH_HEAD_BYTES));
+  return syncedOfBatch(bytes, start) === 0 || readLength(bytes, start + 4) === checksum;
 }
 /** How much of the file was fsynced when the batch at `start` was written. */
 export function syncedOfBatch(bytes: Uint8Array, start: number): number {
