@@ -42,6 +42,16 @@ Deno.test("failPower() removes the batches that weren't flushed", async () => {
   assertEquals(afterFlush, { lostBytes: BATCH_BYTES, batches: [1, 2] });
 });
 
+Deno.test("failPower() keeps exactly what the head of the hole records as flushed", async () => {
+  const result = await failAfter((segment) => {
+    segment.extendHole(new Uint8Array(1000));
+    segment.sync();
+    segment.markSynced();
+  });
+  assertEquals(result, { lostBytes: 0, batches: [1, 2] });
+  assertEquals(await failAfter((segment) => segment.markSynced()), { lostBytes: BATCH_BYTES, batches: [1] });
+});
+
 Deno.test("failPower() removes nothing if the file may have been flushed after its last batch", async () => {
   assertEquals(await failAfter((segment) => segment.sync()), { lostBytes: 0, batches: [1, 2] });
   const afterCompaction = await failAfter((segment) => {

@@ -21,7 +21,8 @@ export function describeFault(fault: Fault, all: readonly NodeName[], durationMs
     return `killed ${who}${fault.deletesData ? ` and deleted ${its} data` : ""}; ${it} in ${time}`;
   }
   if (fault.kind === "power") {
-    const [machine, behind, killed] = fault.nodes.map((node) => names[node]);
+    const [name, behind, killed] = fault.nodes.map((node) => names[node]);
+    const machine = fault.rollsBack ? `${name}, rolled its volume back,` : name;
     return behind === undefined
       ? `cut the power of ${machine}; it restarts in ${time}`
       : `cut the power of ${machine} and killed ${killed} while ${behind} was behind; they restart in ${time}`;
@@ -30,7 +31,12 @@ export function describeFault(fault: Fault, all: readonly NodeName[], durationMs
     const how = fault.deletesData ? "each without its data" : "with their data";
     return `restarting the nodes of ${groupOf(fault.nodes)} one after the other, ${how}`;
   }
-  if (fault.kind === "blackout") return `killed all nodes; they restart in ${time}, ${names[fault.nodes[0]!]} first`;
+  if (fault.kind === "blackout") {
+    const { nodes, unpowered = [] } = fault;
+    const some = `cut the power of ${unpowered.map((node) => names[node]).join(", ")}, and killed all other nodes`;
+    const what = unpowered.length === nodes.length ? "cut the power of all nodes" : some;
+    return `${unpowered.length === 0 ? "killed all nodes" : what}; they restart in ${time}, ${names[nodes[0]!]} first`;
+  }
   if (fault.kind === "ring") {
     const [leaving, killed] = fault.nodes.map((node) => names[node]);
     return `${leaving} leaves the ring and joins it again; ${killed} is killed during both changes`;

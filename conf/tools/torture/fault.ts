@@ -27,16 +27,21 @@ export type Fault =
   | { readonly kind: "kill"; readonly nodes: readonly number[]; readonly deletesData: boolean }
   /**
    * The machine of a node loses power. With three nodes, it happens at the worst time: `behind` has been cut off for a
-   * moment, and `killed`, the only other node with the last writes, is killed and restarts last.
+   * moment, and `killed`, the only other node with the last writes, is killed and restarts last. With `rollsBack`,
+   * the machine's volume also goes back to a snapshot from some seconds before.
    */
   | {
     readonly kind: "power";
     readonly nodes: readonly [machine: number] | readonly [machine: number, behind: number, killed: number];
+    readonly rollsBack?: boolean;
   }
   /** A rolling restart: each node in turn gets SIGTERM and starts again, and the next one follows when it is ready. */
   | { readonly kind: "restart"; readonly nodes: readonly number[]; readonly deletesData: boolean }
-  /** All nodes are killed. They start again in this order, each when the one before is up. */
-  | { readonly kind: "blackout"; readonly nodes: readonly number[] }
+  /**
+   * All nodes are killed, and those in `unpowered` by a power failure of their data files. They start again in this
+   * order, each when the one before is up.
+   */
+  | { readonly kind: "blackout"; readonly nodes: readonly number[]; readonly unpowered?: readonly number[] }
   /** A node leaves the ring and joins it again. `delayMs` after each of the two requests, `killed` is killed. */
   | { readonly kind: "ring"; readonly nodes: readonly [leaving: number, killed: number]; readonly delayMs: number }
   /** Stops the process with SIGSTOP: its connections stay open, and it answers nothing. */

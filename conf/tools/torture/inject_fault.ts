@@ -6,13 +6,15 @@ import { changeMembers } from "./change_members.ts";
 import type { Cluster, ClusterNode } from "./cluster.ts";
 import { type Fault, isMemberChange, victimsOf } from "./fault.ts";
 import { findRingChange } from "./health.ts";
-import { failPower } from "./power_failure.ts";
+import { failPower, snapshotVolume } from "./power_failure.ts";
 import { sicken } from "./sickness.ts";
 
 /** How long a rack misses writes before a power failure: enough for the others to replace it as the primary. */
 const BEHIND_MS = 1_500;
 /** How long the racks without the latest writes run alone after a power failure: enough for an election. */
 const ALONE_MS = 2_500;
+/** Enough for a process to stop, and for its peers to hear of the writes that follow its snapshot. */
+const [FREEZE_MS, SNAPSHOT_AGE_MS] = [50, 3_000];
 
 export interface FaultContext {
   readonly cluster: Cluster;
@@ -39,7 +41,7 @@ export async function injectFault(fault: Fault, context: FaultContext): Promise<
       await hold();
       return await cluster.start(nodes);
     case "power":
-      return await cutPower(nodes, context);
+      return await cutPower(nodes, fault.rollsBack === true, context);
     case "restart":
       // Like an operator's script, it relies on `/readyz` alone to know that the next node may follow.
       for (const node of nodes) {
@@ -49,7 +51,7 @@ export async function injectFault(fault: Fault, context: FaultContext): Promise<
       }
       return;
     case "blackout":
-      await cluster.kill(nodes);
+      await cutPowerOfFiles((fault.unpowered ?? []).map((index) => cluster.nodes[index]!), nodes, context);
       await hold();
       for (const node of nodes) {
         await cluster.launch(node);
@@ -78,16 +80,36 @@ export async function injectFault(fault: Fault, context: FaultContext): Promise<
   }
 }
 
-async function cutPower(nodes: readonly ClusterNode[], { cluster, hold, report }: FaultContext): Promise<void> {
+/** Kills the nodes `down`. Of those, the `machines` with data files lose what they haven't fsynced. */
+async function cutPowerOfFiles(machines: readonly ClusterNode[], down: readonly ClusterNode[], context: FaultContext) {
+  const withFiles = machines.filter(({ server }) => server === undefined);
+  const lost = await failPower(withFiles.flatMap(({ dataFiles }) => dataFiles), () => context.cluster.kill(down));
+  if (withFiles.length === 0) return;
+  context.report(`${withFiles.map(({ name }) => name).join(", ")} lost ${bytes(lost)} that had not been fsynced`);
+}
+
+/** Returns the function that restores the snapshot, once the peers have heard of later writes. */
+async function takeSnapshot({ process, files, dataFiles }: ClusterNode): Promise<() => void> {
+  process.freeze();
+  await sleep(FREEZE_MS);
+  const restore = snapshotVolume(files.disk, dataFiles);
+  await process.thaw();
+  await sleep(SNAPSHOT_AGE_MS);
+  return restore;
+}
+
+async function cutPower(nodes: readonly ClusterNode[], rollsBack: boolean, context: FaultContext): Promise<void> {
+  const { cluster, hold, report } = context;
   const [machine, behind, killed] = nodes as [ClusterNode, ...ClusterNode[]];
+  const restore = rollsBack && machine.server === undefined ? await takeSnapshot(machine) : undefined;
   const down = killed === undefined ? [machine] : [machine, killed];
   // Unlike a cut, this doesn't deliver the bytes later.
   const reconnect = behind &&
     cluster.links.add({ from: [behind.index], to: down.map(({ index }) => index), effect: "refuse" });
   if (behind !== undefined) await sleep(BEHIND_MS);
   if (machine.server === undefined) {
-    const lost = await failPower(machine.dataFiles, () => cluster.kill(down));
-    report(`${machine.name} lost ${bytes(lost)} of its file that had not been fsynced`);
+    await cutPowerOfFiles([machine], down, context);
+    restore?.();
   } else {
     await Promise.all([cluster.kill(down), machine.server.kill()]);
     report(`${machine.name} lost the data of its server`);

@@ -111,7 +111,11 @@ export function nodeCards(racks: Racks, allRacks: Racks, { random, canFreeze }: 
     () => [{ kind: "kill", nodes: [one()], deletesData: true }, 1_000, 3_000],
     () => [{ kind: "kill", nodes: racks.flat(), deletesData: false }, 1_000, 2_000],
     () => [{ kind: "power", nodes: [one()] }, 1_000, 3_000],
-    () => [{ kind: "power", nodes: replicasWith(one(), racks) }, 1_000, 2_000],
+    () => [
+      { kind: "power", nodes: replicasWith(one(), racks), rollsBack: canFreeze && random.below(2) === 0 },
+      1_000,
+      2_000,
+    ],
     () => [{ kind: "restart", nodes: inTurn(), deletesData: false }, 5_000, 5_000],
     () => [{ kind: "restart", nodes: inTurn(), deletesData: true }, 5_000, 5_000],
     () => {
@@ -147,7 +151,11 @@ export function linkCards(chooseSides: () => Sides, maxMs: number, random: Rando
 }
 
 export function blackoutCard(allRacks: Racks, random: Random): Card {
-  return () => [{ kind: "blackout", nodes: shuffled(allRacks.flat(), random) }, 1_000, 2_000];
+  return () => {
+    const nodes = shuffled(allRacks.flat(), random);
+    const unpowered = random.below(2) === 0 ? nodes : nodes.filter(() => random.below(2) === 0);
+    return [{ kind: "blackout", nodes, unpowered }, 1_000, 2_000];
+  };
 }
 
 /** This node, and the one at its position in each other rack. In equal racks, they are the replicas of one range. */
