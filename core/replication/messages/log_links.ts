@@ -10,7 +10,7 @@
  *
  * A tick ends in this order: the logs prepare their messages, the datastore commits, the messages are sent, and then
  * the replies to clients. So nothing is promised or acknowledged that a crash could undo, and an entry is in flight
- * before its client receives the reply.
+ * before its client receives the reply. The fsync of the tick's entries runs meanwhile (log/durable_end.ts).
  */
 import { BinaryError, BinaryReader, integer, latin1, struct, text } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";

@@ -8,6 +8,7 @@
  *
  *     role.ts               the replica's role: alone, joining, a follower or the primary
  *     election.ts           a replica without a primary asks the others for a higher epoch
+ *     witnesses.ts          the peers notice when this replica has gone back in time
  *     catch_up.ts           a replica joins a new primary: it sends its divergent entries, and receives what it missed
  *     datastore_link.ts     the datastore, which may answer later
  *     guarded_link.ts       what follows an exception while the data is ahead of the log
