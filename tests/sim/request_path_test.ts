@@ -155,7 +155,7 @@ Deno.test("requests to the README's cluster run through a limited number of file
           await world.sleep(1);
           return new Set(await coverage.take());
         };
-        // The first requests grow buffers, and get the primary its lease.
+        // The first requests grow buffers.
         for (let i = 0; i < 4; i++) await send();
         let files = await send();
         for (let i = 1; i < REPEATS; i++) files = files.intersection(await send());

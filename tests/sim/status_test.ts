@@ -10,7 +10,8 @@ import { type NodeLocation, racks, SimCluster } from "../support/sim_cluster.ts"
 import { nodeOf } from "../support/state_cluster.ts";
 
 async function start(locations: readonly NodeLocation[], level: Consistency = Consistency.Quorum): Promise<SimCluster> {
-  const conf = { readConsistency: level, writeConsistency: level };
+  // Without fsyncs, a power failure costs a vote.
+  const conf = { readConsistency: level, writeConsistency: level, dataStoreSync: "normal" } as const;
   const cluster = await SimCluster.start(locations, { hasDisks: true, delayMs: 1, conf });
   await cluster.ready();
   await cluster.call(0, "SET", "k", "1");

@@ -193,7 +193,7 @@ export class SimDisk {
    */
   onStep: ((step: string) => void) | undefined;
   /** A flush in the background ends when this has resolved. */
-  delay = (): Promise<void> => Promise.resolve();
+  delay = (_isFolder?: boolean): Promise<void> => Promise.resolve();
   readonly #random: Random;
   readonly #unitBytes: number;
   #volume = new Volume();
@@ -309,7 +309,12 @@ export class SimDisk {
     return this.#volume.remains(() => this.#random.next() < survivalRate);
   }
   #startProcess(): Process {
-    return new Process(this.#volume, this.#unitBytes, (step) => this.onStep?.(step), () => this.delay());
+    return new Process(
+      this.#volume,
+      this.#unitBytes,
+      (step) => this.onStep?.(step),
+      (isFolder) => this.delay(isFolder),
+    );
   }
 }
 
@@ -321,7 +326,7 @@ class Process implements FileSystem {
     readonly volume: Volume,
     readonly unitBytes: number,
     readonly onStep: (step: string) => void,
-    readonly delay = () => Promise.resolve(),
+    readonly delay = (_isFolder?: boolean) => Promise.resolve(),
   ) {}
 
   step(step: string): void {
@@ -383,7 +388,7 @@ class Process implements FileSystem {
     this.volume.pending = this.volume.pending.filter((change) => !isHere(change));
   }
   async flushFolderInBackground(path: string): Promise<void> {
-    await this.delay();
+    await this.delay(true);
     this.flushFolder(path);
   }
   cacheId(): string {

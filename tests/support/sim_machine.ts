@@ -54,7 +54,10 @@ export class SimMachine<State = unknown> {
     const host = new SimHost(this.host, process, world.network, world.names);
     const { disk, flushMs } = store;
     if (disk !== undefined && flushMs !== undefined) {
-      disk.delay = () => new Promise((resolve) => world.clock.after(flushMs, () => process.deliver(resolve)));
+      disk.delay = (isFolder) =>
+        new Promise((resolve) =>
+          world.clock.after(isFolder ? flushMs.folder : flushMs.file, () => process.deliver(resolve))
+        );
     }
     this.process = Object.assign(process, state, { host, store });
     world.applyPartition();

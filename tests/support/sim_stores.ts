@@ -15,7 +15,7 @@ export interface Store {
   readonly server: Conf["server"];
   readonly disk?: SimDisk;
   /** How long an fsync in the background takes. Default: no time. */
-  readonly flushMs?: number;
+  readonly flushMs?: { readonly file: number; readonly folder: number };
   readonly redis?: SimRedis;
   /** All that it contains, as a text to compare. */
   dump(): Promise<string>;
@@ -27,8 +27,8 @@ export function memoryStore(): Store {
 
 /** Makes compactions rare: they are slow, and other tests cover them. */
 const UNIT_BYTES = 16 * 1024;
-/** Long enough for faults to strike while a segment begins. */
-const FLUSH_MS = 50;
+/** Each write waits for the first. The second is long enough for faults to strike while a segment begins. */
+const FLUSH_MS = { file: 0.5, folder: 50 };
 
 export function fileStore(random: Random, unitBytes = UNIT_BYTES, flushMs = FLUSH_MS): Store {
   const disk = new SimDisk(random, unitBytes);

@@ -28,7 +28,7 @@ export class LivenessWorld extends World<ViolationKind> {
   }
   override createVolume(): Volume {
     if (this.layout.store === "file") {
-      return { store: fileStore(this.random, UNIT_BYTES, FSYNC_MS), nodeFile: undefined };
+      return { store: fileStore(this.random, UNIT_BYTES, { file: FSYNC_MS, folder: FSYNC_MS }), nodeFile: undefined };
     }
     const volume = super.createVolume();
     volume.store.redis!.hasSlowLog = true;
