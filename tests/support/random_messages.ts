@@ -273,6 +273,7 @@ export class RandomMessages {
         shardBytes: this.integer(),
         overflowBytes: this.integer(),
       })),
+      counts: this.optional(() => this.list(() => this.integer())),
     }),
     evict: () => ({
       type: "evict",

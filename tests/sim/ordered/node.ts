@@ -170,6 +170,7 @@ export class SimNode implements Process<Packet> {
     command: Command,
     level: Consistency,
     done: (reply: Reply | undefined, entry?: EntryId) => void,
+    precedence: Precedence = Precedence.First,
   ): RequestId | undefined {
     const clientCommand = toClientCommand(command);
     // Without room, the command isn't done.
@@ -183,9 +184,7 @@ export class SimNode implements Process<Packet> {
       onFailure: () => done(undefined),
     };
     const isRead = clientCommand.kind === CommandKind.Read;
-    // No client has a pipeline.
-    const precedence = isRead ? Precedence.First : Precedence.AfterOthers;
-    const repeatable = { ...clientCommand, isRepeatable: isRead, precedence };
+    const repeatable = { ...clientCommand, isRepeatable: isRead, ...isRead && { precedence } };
     const submitBatched = () => this.runningLogs.submitBatched(replicaSet, repeatable, level, sink, 0);
     const isLocalRead = isRead && level === Consistency.One;
     // As core/coordinator/local_reader.ts does it, for the embedded engine. Only some reads are brief enough.

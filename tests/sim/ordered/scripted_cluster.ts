@@ -9,6 +9,7 @@
  * A step takes several nodes as one string: `cut("A", "BC")`. Time passes only in `wait` and the `until` steps.
  */
 import type { Consistency } from "../../../core/pipeline/consistency.ts";
+import type { Precedence } from "../../../core/pipeline/request.ts";
 import type { Message } from "../../../core/replication/messages/messages.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
 import { Cluster } from "./cluster.ts";
@@ -71,9 +72,15 @@ export class ScriptedCluster {
     });
   }
   /** `done` gets undefined if the request fails. */
-  submit(node: string, level: Consistency, command: Command, done: (reply: Reply | undefined) => void): void {
+  submit(
+    node: string,
+    level: Consistency,
+    command: Command,
+    done: (reply: Reply | undefined) => void,
+    precedence?: Precedence,
+  ): void {
     const id = this.idOf(node);
-    this.cluster.event(id, () => this.cluster.nodes.get(id)!.submit(REPLICA_SET, command, level, done));
+    this.cluster.event(id, () => this.cluster.nodes.get(id)!.submit(REPLICA_SET, command, level, done, precedence));
   }
 
   // ---- Disks, with `syncsInBackground`

@@ -58,6 +58,7 @@ class FakeLog {
   base: LogBase = { version: [], timestamp: 0 };
   after = 0;
   end = 0;
+  readonly durableEnd = Infinity;
   epoch: EpochStart = { epoch: NEW, start: 0, isDegraded: false };
   version = new VersionVector();
   readonly entries: Uint8Array[] = [];

@@ -62,6 +62,7 @@ class StubFile {
   readonly path = "node.db";
   readonly condition = this;
   readonly writer = this;
+  readonly syncs = { isRequired: false, latest: 0 };
   readonly space = { usableBytes: Infinity };
   isFull = false;
   problem: string | undefined;

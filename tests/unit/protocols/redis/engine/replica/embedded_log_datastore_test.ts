@@ -20,7 +20,7 @@ Deno.test("commit() returns false while the changes wait to be written", async (
   const replica = logDatastore.openReplica(range);
   const space = { usableBytes: Infinity };
   const condition = { isBehind: false, isFull: false };
-  const file = { space, condition, writer: { hasChanges: true }, commit() {}, close() {} };
+  const file = { space, condition, syncs: { latest: 0 }, writer: { hasChanges: true }, commit() {}, close() {} };
   Object.defineProperty(engine, "file", { value: file });
   assertEquals([run(replica, "SET", "a", 1), logDatastore.commit()], ["+OK", true]);
   file.commit = () => {
