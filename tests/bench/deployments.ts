@@ -13,6 +13,7 @@ import {
   startFloor,
   startNode,
 } from "./contenders.ts";
+import type { WaitCommand } from "./waiting_writers.ts";
 
 export interface Deployment {
   /** Where clients connect. With several, each gets an equal share. */
@@ -22,8 +23,8 @@ export interface Deployment {
   readonly statsPort?: number;
   /** All its servers. */
   readonly pids: readonly number[];
-  /** Clients send `WAIT 1 0` behind their writes. */
-  readonly waits?: boolean;
+  /** The command that clients send behind their writes. */
+  readonly waits?: WaitCommand;
   readonly isWriteOnly?: boolean;
   /** True if it has all commands that BullMQ needs. */
   readonly runsJobs?: boolean;
@@ -60,8 +61,8 @@ export function replicatedRedis(options: readonly string[] = [], usesTls = false
     return { ports: [master.port], pids: servers.map(({ pid }) => pid), runsJobs: true };
   };
 }
-function withWait(start: Start): Start {
-  return async (...args) => ({ ...await start(...args), waits: true, isWriteOnly: true });
+function withWait(start: Start, waits: WaitCommand = "WAIT 1 0"): Start {
+  return async (...args) => ({ ...await start(...args), waits, isWriteOnly: true });
 }
 
 /** Three racks of one node. `isSpread`: clients use all nodes, and not only the first. */
@@ -160,6 +161,8 @@ export function deployments(baseline: string | undefined): Readonly<Record<strin
   return {
     "standard cluster": joined(ownLauncher),
     ...before && { "baseline, standard cluster": joined(before) },
+    "Redis, AOF, TLS, WAITAOF": withWait(replicatedRedis([...AOF, "--appendfsync", "always"], true), "WAITAOF 1 1 0"),
+    "standard, faster options": joined(ownLauncher, "--set data_store_sync=normal --set read_lease=true"),
     "Redis, AOF": replicatedRedis(AOF),
     "Redis, AOF, TLS, WAIT 1": withWait(replicatedRedis(AOF, true)),
     "Redis, 2 replicas": replicatedRedis(),

@@ -141,7 +141,7 @@ async function measure(
     return { requestsPerSecond, cpuUs: (usedUs() - before) / requests };
   }
   const parts = await Promise.all(
-    ports.map((port) => waits ? setAndWait(port, load, share, values) : run({ port }, load, share, stop)),
+    ports.map((port) => waits ? setAndWait(port, load, share, values, waits) : run({ port }, load, share, stop)),
   );
   return {
     requestsPerSecond: ports.length * Math.min(...parts.map(({ requestsPerSecond }) => requestsPerSecond)),

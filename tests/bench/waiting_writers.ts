@@ -1,16 +1,19 @@
-/** Clients that send `WAIT 1 0` behind their writes, which `redis-benchmark` can't. */
+/** Clients that wait for a replica behind their writes, which `redis-benchmark` can't. */
 import { encode, LF } from "../../core/lib/bytes.ts";
 import type { Load, Measured, Values } from "./redis_benchmark.ts";
 
-const WAIT = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n";
+/** The number of lines in the reply to each. */
+const REPLY_LINES = { "WAIT 1 0": 1, "WAITAOF 1 1 0": 3 } as const;
+export type WaitCommand = keyof typeof REPLY_LINES;
 const KEY_DIGITS = 12;
 
-/** Each client sends `depth` times SET and one WAIT at a time. */
+/** Each client sends `depth` times SET and then `wait`, at a time. */
 export async function setAndWait(
   port: number,
   { clients, depth }: Load,
   requests: number,
   { bytes, keys }: Values,
+  wait: WaitCommand = "WAIT 1 0",
 ): Promise<Measured> {
   const head = `*3\r\n$3\r\nSET\r\n$${4 + KEY_DIGITS}\r\nkey:`;
   const set = `${head}${"0".repeat(KEY_DIGITS)}\r\n$${bytes}\r\n${"x".repeat(bytes)}\r\n`;
@@ -19,7 +22,7 @@ export async function setAndWait(
   const run = async () => {
     using connection = await Deno.connect({ hostname: "127.0.0.1", port });
     connection.setNoDelay(true);
-    const [pipeline, replies] = [encode(set.repeat(depth) + WAIT), new Uint8Array(1024)];
+    const [pipeline, replies] = [encode(`${set.repeat(depth)}${wait}\r\n`), new Uint8Array(1024)];
     while (left > 0) {
       left -= depth;
       for (let i = 0; i < depth; i++) {
@@ -28,7 +31,7 @@ export async function setAndWait(
       }
       const sentAt = performance.now();
       for (let sent = 0; sent < pipeline.length;) sent += await connection.write(pipeline.subarray(sent));
-      for (let lines = 0; lines <= depth;) {
+      for (let lines = 0; lines < depth + REPLY_LINES[wait];) {
         const count = await connection.read(replies);
         if (count === null) throw new Error("Redis has closed the connection");
         for (let i = 0; i < count; i++) if (replies[i] === LF) lines++;
