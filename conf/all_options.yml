@@ -117,9 +117,10 @@ dyn_o_mite:
   # with host and standalone_port, and otherwise 15.
   #databases: auto
 
-  # When the embedded engine fsyncs its data file, like appendfsync in Redis. A power failure loses no
-  # acknowledged write with full, the last second with normal, and more with off.
-  #data_store_sync: normal
+  # When the embedded engine fsyncs its data file, like appendfsync in Redis. With full, a write is
+  # acknowledged when it is fsynced, at dc_quorum by a majority. normal can lose the last second's
+  # writes when several machines lose power, or the only one. off can lose more.
+  #data_store_sync: full
 
   # Memory for the keys of the embedded engine; 0 for no limit. With host, or with a data file and
   # noeviction, the default follows the memory limit of the container or service.

@@ -5,4 +5,3 @@ dyn_o_mite:
   dyn_listen: 127.0.0.1:8101
   stats_listen: 127.0.0.1:22222
   servers: embedded:/var/lib/dynomite/node.db
-  data_store_sync: full

@@ -120,7 +120,8 @@ Deno.test("BGSAVE and BGREWRITEAOF succeed if the embedded engine has a file, wh
   assertEquals(await textOf(client, "BGSAVE"), "Background saving started");
   assertEquals(await textOf(client, "BGREWRITEAOF"), "Background append only file rewriting started");
   assertEquals(await textOf(client, "CONFIG", "GET", "appendonly"), "appendonly yes");
-  for (const value of ["always", "everysec", "no"]) {
+  assertEquals(await textOf(client, "CONFIG", "GET", "appendfsync"), "appendfsync always");
+  for (const value of ["everysec", "no", "always"]) {
     assertEquals(await textOf(client, "CONFIG", "SET", "appendfsync", value), "OK");
     assertEquals(await textOf(client, "CONFIG", "GET", "appendfsync"), `appendfsync ${value}`);
   }

@@ -70,8 +70,8 @@ export function findShortcomings(conf: Conf, platform: Platform): string[] {
   const needsCache = hasPeers && conf.replication === "ordered" && conf.dataStoreSync !== "full";
   if (needsCache && server.kind === "embedded" && server.path && !platform.detectsCrash(dirname(server.path))) {
     lines.push(
-      "after a crash, this node has no vote until it has caught up; to keep the vote, set data_store_sync: full, or " +
-        "use Linux with ext4 or XFS, /sys, cat and stat",
+      "after a crash, this node has no vote until it has caught up; to keep the vote, return to the default " +
+        "data_store_sync: full, or use Linux with ext4 or XFS, /sys, cat and stat",
     );
   }
   if (dropSeconds > DROP_SECONDS_MAX && [listen, listenTls].some((address) => address && !isLocal(address))) {

@@ -38,7 +38,7 @@ export const samples: Readonly<Record<string, Sample>> = {
   "embedded_durable.yml": {
     purpose:
       "One node that keeps its data in a file, without another server. Acknowledged writes survive a power failure.",
-    values: { ...localAddresses, servers: "embedded:/var/lib/dynomite/node.db", data_store_sync: "full" },
+    values: { ...localAddresses, servers: "embedded:/var/lib/dynomite/node.db" },
   },
   "redis_single.yml": {
     purpose: "One node in front of a Redis server on the same machine.",

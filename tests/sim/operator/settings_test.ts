@@ -63,13 +63,13 @@ async function notices(machine: Machine): Promise<string> {
 
 testOn("a new node inherits options and changes, and a reset undoes a change", [{
   [LIMIT]: "100mb",
-  data_store_sync: "full",
+  data_store_sync: "normal",
 }, {}], async (world, a, b) => {
   assertEquals(await call(b, "CONFIG SET maxmemory 200mb client_rate_limit 5000"), "OK");
   const c = await add(world);
   assertEquals(await shown(world, LIMIT), "200mb set, 200mb set, 200mb set");
   assertEquals([await call(c, "CONFIG GET appendfsync"), c.node!.clients.usage.rateLimit], [
-    "appendfsync,always",
+    "appendfsync,everysec",
     5000,
   ]);
   await config(c, `reset ${LIMIT}`);

@@ -339,7 +339,7 @@ const ours: readonly Row[] = [
   { key: "workers", default: "1", valid: [own("1")], invalid: ["0", "129", ...notIntegers] },
   {
     key: "data_store_sync",
-    default: "normal",
+    default: "full",
     valid: [own("full"), own("normal"), own("off")],
     invalid: ["0", "''"],
   },

@@ -19,7 +19,10 @@ const find = (platform: Partial<Platform>, changes: Partial<Conf> = {}) =>
 Deno.test("findShortcomings() has one line for each thing that the machine lacks", () => {
   assertMatch(find({ denoVersion: "2.8.3" }), /^Deno 2.8.3 is untested.*$/);
   assertMatch(find({ lacksSystemFiles: true }), /^can't read .*$/);
-  assertMatch(find({ detectsCrash: () => false }), /^after a crash.*data_store_sync: full.*$/);
+  assertMatch(
+    find({ detectsCrash: () => false }, { dataStoreSync: "normal" }),
+    /^after a crash.*data_store_sync: full.*$/,
+  );
   assertMatch(find({ descriptorLimit: 1024 }), /^the limit of 1024 open files .* about 928 clients, .* is 10000; .*$/);
   assertMatch(find({ dropSeconds: 7875 }), /^a vanished client stays connected for 131 minutes.*$/);
   assertMatch(find({ dropSeconds: undefined }), /^a vanished client .* two hours$/);
@@ -31,8 +34,8 @@ Deno.test("findShortcomings() omits what the configuration doesn't need", () => 
   assertEquals(find({ descriptorLimit: undefined }), "");
   assertEquals(find({ descriptorLimit: 1024 }, { clientConnections: 928 }), "");
   assertEquals(find({ descriptorLimit: 4096 }, { workers: 3 }), "");
-  assertEquals(find({ detectsCrash: () => false }, { dataStoreSync: "full" }), "");
-  assertEquals(find({ detectsCrash: () => false }, { enableGossip: false }), "");
+  assertEquals(find({ detectsCrash: () => false }), "");
+  assertEquals(find({ detectsCrash: () => false }, { dataStoreSync: "normal", enableGossip: false }), "");
   assertEquals(find({ dropSeconds: 7875 }, { listen: { kind: "tcp", host: "127.0.0.1", port: 1 } }), "");
   assertEquals(find({ addresses: ["127.0.0.1", "::1", "fe80::1"] }), "");
 });
