@@ -184,7 +184,8 @@ dyn_o_mite:
 
   # What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
   # default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the
-  # same without the read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
+  # same, but never with read_lease. dc_each_safe_quorum: also the latest writes of all other
+  # datacenters.
   #read_consistency: dc_one
 
   # Which replicas must have a write before it is acknowledged. dc_one: one, so a failover can lose
@@ -193,8 +194,8 @@ dyn_o_mite:
   #write_consistency: dc_one
 
   # A primary answers reads at dc_quorum without asking its followers. That assumes that no node's
-  # clock runs a quarter slower than another's. With host, it is true in clusters founded with 0.7 or
-  # later.
+  # clock runs a quarter slower than another's: a primary whose machine was paused can return outdated
+  # values.
   #read_lease: false
 
   # With ordered, a primary sends the writes to its followers. With leaderless, the client's node

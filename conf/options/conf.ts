@@ -235,8 +235,8 @@ export type Conf = {
   readonly scriptPrivateCopies: boolean;
   /**
    * `read_consistency`: What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
-   * default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the same without the
-   * read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
+   * default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the same, but never
+   * with read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
    */
   readonly readConsistency: Consistency;
   /**
@@ -247,7 +247,7 @@ export type Conf = {
   readonly writeConsistency: Consistency;
   /**
    * `read_lease`: A primary answers reads at dc_quorum without asking its followers. That assumes that no node's clock
-   * runs a quarter slower than another's. With host, it is true in clusters founded with 0.7 or later.
+   * runs a quarter slower than another's: a primary whose machine was paused can return outdated values.
    */
   readonly readLease: boolean;
   /**

@@ -79,7 +79,9 @@ export function parseNodeFile(path: string, read: (path: string) => string): Nod
   try {
     text = read(path);
     const { laterFlags, laterInherited, ...file } = parse(storedSchema, JSON.parse(text));
-    return { ...file, flags: withLater(file.flags, laterFlags), inherited: withLater(file.inherited, laterInherited) };
+    // Only 0.7 stores `read_lease` there, and does so even if no operator has set it.
+    const { read_lease: _, ...later } = laterInherited ?? {};
+    return { ...file, flags: withLater(file.flags, laterFlags), inherited: withLater(file.inherited, later) };
   } catch (error) {
     // The message of a parser can quote the secret.
     const damaged = "damaged, or written by a later version; delete it. " +

@@ -1,4 +1,4 @@
-/** The defaults that only new clusters get: eviction for Memcached, and the read lease. */
+/** The defaults of a new cluster: eviction for Memcached, and no read lease. */
 import { assert, assertEquals } from "@std/assert";
 import type { Machine } from "./operator/machine.ts";
 import { World } from "./operator/world.ts";
@@ -43,23 +43,24 @@ Deno.test("a new Memcached cluster evicts, and an existing one keeps noeviction"
 Deno.test("a new Redis cluster doesn't evict", () =>
   withCluster({}, (world) => assertEquals(policiesOf(world), Array(3).fill("noeviction"))));
 
-Deno.test("a new cluster uses read leases, and an existing one only once the option is set", () =>
-  withCluster({}, async (world) => {
-    const uses = () => world.machines.map(({ node }) => node!.logs.usesLeases);
-    const restart = async (flags: Machine["flags"]) => {
-      for (const machine of world.machines) await machine.stop();
-      await startAll(world, flags);
-    };
-    assertEquals(uses(), [true, true, true]);
-    await restart({});
-    assertEquals(uses(), [true, true, true]);
+const leasesOf = ({ machines }: World) => machines.map(({ node }) => node!.logs.usesLeases);
 
-    for (const { volume } of world.machines) {
-      const { read_lease: _, ...inherited } = volume.nodeFile!.inherited;
-      volume.nodeFile = { ...volume.nodeFile!, inherited };
+Deno.test("a new cluster uses no read leases", () =>
+  withCluster({}, (world) => assertEquals(leasesOf(world), [false, false, false])));
+
+Deno.test("a founder passes read_lease on, and the members keep it", () => {
+  const world = new World({ copies: 3, nodes: 3, store: "file", commands: "same" }, 1);
+  const run = async () => {
+    const starts: Machine["flags"][] = [{ read_lease: "true" }, { join: "10.0.0.1" }, { join: "10.0.0.2" }];
+    for (const flags of starts) {
+      const machine = world.addMachine();
+      machine.start({ secret: world.secret, ...flags });
+      assert(await world.until(() => machine.node !== undefined, 120_000), "the node doesn't serve");
     }
-    await restart({});
-    assertEquals(uses(), [false, false, false]);
-    await restart({ read_lease: "true" });
-    assertEquals(uses(), [true, true, true]);
-  }));
+    assertEquals(leasesOf(world), [true, true, true]);
+    for (const machine of world.machines) await machine.stop();
+    await startAll(world, {});
+    assertEquals(leasesOf(world), [true, true, true]);
+  };
+  return world.check(run(), Infinity);
+});

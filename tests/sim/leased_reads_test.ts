@@ -4,7 +4,7 @@ import { engineOf } from "./eviction/cluster.ts";
 import { call, callAll, type Regions, testInRegions } from "./homes/regions.ts";
 import type { Machine } from "./operator/machine.ts";
 
-const options = { nodes: { eu: 3 } };
+const options = { nodes: { eu: 3 }, flags: { read_lease: "true" } };
 
 /** Returns the primary, once it has a lease. */
 async function leaseHolder(world: Regions): Promise<Machine> {

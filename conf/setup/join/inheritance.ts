@@ -1,5 +1,6 @@
 /** The options that a new node inherits from the member that it joins, unless it sets them itself. */
 import { parse } from "valibot";
+import { OWN_VERSION } from "../../../core/contracts/cluster_version.ts";
 import { changedValues, credentialsSchema } from "../../../core/contracts/credential.ts";
 import { ALL_DATABASES, COMMON_DATABASES, configuredDatabases } from "../../options/databases.ts";
 import { formatValue, layoutFields, settableFields, sourceOf, withChanges } from "../../options/cluster_options.ts";
@@ -27,6 +28,7 @@ export function sharedOptions(conf: Conf, { settings, credentials }: StoredSetti
     ...Object.fromEntries(fields.map((field) => [options[field].key, textOf(conf, field)]).filter(([, text]) => text)),
     // The new node asks for its place with this number.
     copies: String(withChanges(conf, settings).copies),
+    release: String(OWN_VERSION),
     ...changedValues(credentials),
     ...credentials && { credentials: JSON.stringify(credentials.changes) },
     ...settings && { settings: JSON.stringify(settings) },
@@ -46,8 +48,8 @@ export function inheritChanges({ settings = "[]", credentials = "[]" }: Settings
 /** The defaults that only new clusters get. The founder stores them as if it had inherited them, and passes them on. */
 export function foundingOptions({ conf, chosen }: Pick<ProgramConf, "conf" | "chosen">): Settings {
   const isCache = conf.dataStore === "memcached" && conf.server.kind === "embedded";
-  const defaults = { [options.readLease.key]: "true", ...isCache && { [options.maxMemoryPolicy.key]: "allkeys-lru" } };
-  return Object.fromEntries(Object.entries(defaults).filter(([key]) => !chosen.has(key)));
+  const { key } = options.maxMemoryPolicy;
+  return isCache && !chosen.has(key) ? { [key]: "allkeys-lru" } : {};
 }
 
 /** Omits what a node inherits again when it is admitted. */
@@ -65,7 +67,9 @@ export function inherit(shared: Settings, { conf, chosen }: Pick<ProgramConf, "c
     if (!chosen.has(key) || textOf(conf, field) === shared[key]) continue;
     throw new Error(`${key}: expected ${shared[key] ?? "none"}, as the cluster has, got ${textOf(conf, field)}`);
   }
-  const keys = [...layoutFields, ...credentialFields, ...settableFields].map((field) => options[field].key);
+  // A member of 0.7, which names no release, passes on `read_lease` even if no operator has set it.
+  const settable = settableFields.filter((field) => field !== "readLease" || "release" in shared);
+  const keys = [...layoutFields, ...credentialFields, ...settable].map((field) => options[field].key);
   // A node in front of a server has to set `databases`, and still has to know that its cluster passes it on.
   const isInherited = (key: string) => keys.includes(key) && (key === "databases" || !chosen.has(key));
   return Object.fromEntries(Object.entries(shared).filter(([key]) => isInherited(key)));

@@ -99,7 +99,7 @@ function recover(map: ClusterMap, file: NodeFile, { host, secret }: Conf): DataC
   const members = map.members.filter((other) => !sharesToken(other, node)).map(memberOf);
   const place = { ...placeOf(node), tokens: [...node.tokens] };
   // The node has just taken itself for a founder, but its cluster isn't new.
-  const { data_store_maxmemory_policy: _policy, read_lease: _lease, ...earlier } = file.inherited;
+  const { data_store_maxmemory_policy: _policy, ...earlier } = file.inherited;
   const inherited = withDatabases(earlier, node.hasDatabase15);
   return { type: "outdated", file: { ...file, inherited, place, members, cluster, addresses: [node.address] } };
 }
