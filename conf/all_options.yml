@@ -84,10 +84,10 @@ dyn_o_mite:
 
   # ---- Storage ----
 
-  # The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which is the
-  # default with host. A server's weight is optional and has no effect; its name appears in the
-  # statistics. rediss:// uses TLS.
-  servers: embedded
+  # The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which without
+  # a path has its data only in memory. The default with host is embedded:dynomite.db. A server's
+  # weight is optional and has no effect; its name appears in the statistics. rediss:// uses TLS.
+  servers: embedded:dynomite.db
 
   # Number of processes that serve clients, each with a share of the keys; auto is one per core. More
   # than one requires Linux, and with host a data file.

@@ -208,9 +208,9 @@ const addedRows: readonly NodeFlagRow[] = [
     long: "data",
     option: "data",
     argument: fileName,
-    doc: "keep the data in this file, with the embedded engine. In front of a server, only the cluster's state and " +
-      "the backlog are kept, in this path plus .cluster and -backlog",
-    brief: "keep the data in this file (default: in memory)",
+    doc: "keep the data in this file, with the embedded engine (default: dynomite.db). In front of a server, only " +
+      "the cluster's state and the backlog are kept, in this path plus .cluster and -backlog",
+    brief: "keep the data in this file (default: dynomite.db)",
   },
   {
     ...optionFlag("host", "found or join a cluster; other nodes reach this node at this name or name:port"),
@@ -255,7 +255,7 @@ const addedRows: readonly NodeFlagRow[] = [
     option: "lose_keys",
     doc: "start even if that drops this node's keys, or a lost member's writes",
   },
-  optionFlag("servers", "keep the data in the Redis or Memcached server at this host:port"),
+  optionFlag("servers", "keep the data in the Redis or Memcached server at this host:port; embedded: only in memory"),
   {
     long: "set",
     field: "settings",

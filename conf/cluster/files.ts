@@ -2,7 +2,7 @@
 import { describeSample, type Sample } from "../options/sample.ts";
 import { parseConf } from "../options/parse.ts";
 import { seedAddress } from "../options/value_types.ts";
-import type { PlannedNode } from "./plan.ts";
+import { baseNameOf, type PlannedNode } from "./plan.ts";
 
 export interface ClusterFile {
   readonly name: string;
@@ -11,8 +11,8 @@ export interface ClusterFile {
 }
 
 /** The name of a node's configuration file, such as `dc1-rack2-node1.yml`. */
-export function fileNameOf({ datacenter, rack, number }: PlannedNode): string {
-  return `${datacenter}-${rack}-node${number}.yml`;
+export function fileNameOf(node: PlannedNode): string {
+  return `${baseNameOf(node)}.yml`;
 }
 
 /** The options of one node's file. `dyn_seeds` lists all nodes; a node ignores its own line. */

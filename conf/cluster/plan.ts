@@ -90,19 +90,18 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
   const ports = new PortAllocator();
   const nodes = positions.map((position, index) => {
     const host = assigned[index]!;
-    const values = optionValues(settings, { ...position, host }, host);
+    const { datacenter, dc, rack, node } = position;
+    const { racks, nodes } = datacenters[dc - 1]!;
+    // C Dynomite sorts rack names by length first, so all names have the same length.
+    const place = { datacenter, rack: `rack${String(rack).padStart(String(racks).length, "0")}`, number: node };
+    const values = optionValues(settings, { ...position, host }, host, `${baseNameOf(place)}.db`);
     const addresses = addressKeys.map((key) => [key, ports.allocate(host, key, String(values[key]))] as const);
     if (Number(values.workers) > PORT_STEP && assigned.indexOf(host) < index) {
       throw new ClusterError(`--set: workers: expected at most ${PORT_STEP} for nodes on the same host`);
     }
     const dynListen = addresses[addressKeys.indexOf("dyn_listen")]![1];
-    const { datacenter, dc, rack, node } = position;
-    const { racks, nodes } = datacenters[dc - 1]!;
     return {
-      datacenter,
-      // C Dynomite sorts rack names by length first, so all names have the same length.
-      rack: `rack${String(rack).padStart(String(racks).length, "0")}`,
-      number: node,
+      ...place,
       tokens: evenTokens(nodes * tokensPerNode).filter((_, i) => i % nodes === node - 1),
       host,
       peerPort: dynListen.kind === "tcp" ? dynListen.port : 0,
@@ -114,6 +113,11 @@ export function planCluster(request: ClusterRequest): readonly PlannedNode[] {
   });
   checkDatastores(nodes);
   return nodes;
+}
+
+/** The name of a node's files without their extension, such as `dc1-rack2-node1`. */
+export function baseNameOf({ datacenter, rack, number }: Pick<PlannedNode, "datacenter" | "rack" | "number">): string {
+  return `${datacenter}-${rack}-node${number}`;
 }
 
 /** The placeholder values of the nodes of a datacenter, except for `{n}`. */
@@ -143,6 +147,7 @@ function optionValues(
   settings: readonly ClusterSetting[],
   placeholders: PlaceholderValues,
   host: string,
+  dataFile: string,
 ): PlannedNode["values"] {
   // A host name may resolve to another address on the host itself, so the node listens on all interfaces.
   const listenHost = isIpAddress(host) ? (host.includes(":") ? `[${host}]` : host) : "0.0.0.0";
@@ -151,7 +156,7 @@ function optionValues(
     dyn_listen: `${listenHost}:8101`,
     stats_listen: `${listenHost}:22222`,
     data_store: "redis",
-    servers: "embedded",
+    servers: `embedded:${dataFile}`,
   };
   for (const { key, value } of settings) {
     const filled = fillPlaceholders(value, placeholders);

@@ -108,8 +108,9 @@ export type Conf = {
   /** `insecure`: Serves other machines without requirepass and admin_token, and suppresses the warnings about that. */
   readonly insecure: boolean;
   /**
-   * `servers`: The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which is the default
-   * with host. A server's weight is optional and has no effect; its name appears in the statistics. rediss:// uses TLS.
+   * `servers`: The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which without a
+   * path has its data only in memory. The default with host is embedded:dynomite.db. A server's weight is optional and
+   * has no effect; its name appears in the statistics. rediss:// uses TLS.
    */
   readonly server: DataStoreAddress;
   /**

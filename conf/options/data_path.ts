@@ -1,8 +1,11 @@
-/** Resolves symbolic links to a data file. Otherwise renaming the last segment would replace the link itself. */
+/** The path of a data file. Symbolic links are resolved, or renaming the last segment would replace the link itself. */
 import { dirname, resolve } from "node:path";
 import { numberedPath, reservePath, segmentNumbers } from "../../core/system/data_file_names.ts";
 import { exists } from "./text_file.ts";
 import type { DataStoreAddress } from "./value_types.ts";
+
+/** The program's data file if the operator names no datastore. It is in the working directory. */
+export const DEFAULT_DATA = "dynomite.db";
 
 const LINKS_MAX = 40;
 

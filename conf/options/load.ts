@@ -9,9 +9,9 @@ import { memoryLimit } from "../../core/system/deno_process.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "./conf_error.ts";
 import builtInText from "../dynomite.yml" with { type: "text" };
-import { withRealPath } from "./data_path.ts";
+import { DEFAULT_DATA, withRealPath } from "./data_path.ts";
 import { emptyNodeFile, type NodeFile, nodeFileOf, readNodeFile } from "./node_file.ts";
-import { type Entries, parseAmended, parseConf, type ParsedConf } from "./parse.ts";
+import { type Entries, parseAmended, parseConf, type ParsedConf, readEntries } from "./parse.ts";
 import { type Conf, findOption, type Values } from "./schema.ts";
 import {
   defaultsWithHost,
@@ -66,6 +66,15 @@ export interface ProgramConf extends ParsedConf {
   readonly nodeFile: string | undefined;
   /** The options that variables have set, without secrets. */
   readonly variables: Settings;
+  /** True if the node's files are those of `DEFAULT_DATA`. */
+  readonly hasDefaultData: boolean;
+}
+
+export interface LoadOptions {
+  /** Reads the node file of a data file. */
+  readonly recall?: (data: string) => NodeFile | undefined;
+  /** If no option names a datastore, the keys are only in memory. */
+  readonly lacksDefaultData?: boolean;
 }
 
 /**
@@ -73,19 +82,34 @@ export interface ProgramConf extends ParsedConf {
  * uses `conf/dynomite.yml` in the working directory, or else the built-in configuration. `known` is used instead of
  * reading the node file.
  */
-export async function loadProgramConf(flags: Settings, known?: NodeFile): Promise<ProgramConf> {
+export async function loadProgramConf(
+  flags: Settings,
+  known?: NodeFile,
+  { recall: read = (data) => readNodeFile(nodeFileOf(data)), lacksDefaultData }: LoadOptions = {},
+): Promise<ProgramConf> {
   const variables = readVariables();
   const given = { ...variables, ...flags };
   let data = given.data ?? embeddedPathOf(given.servers);
-  const recall = () => known ?? (data === undefined ? undefined : readNodeFile(nodeFileOf(data))) ?? emptyNodeFile;
-  const { conf_file: path, host } = merge(recall().flags, given);
-  const [text, source] = await findText(path, host !== undefined);
+  const recall = () => known ?? (data === undefined ? undefined : read(data)) ?? emptyNodeFile;
+  let { conf_file: path, host } = merge(recall().flags, given);
+  let [text, source] = await findText(path, host !== undefined);
+  if (data === undefined && !given.servers && !lacksDefaultData && leavesDefaultData(text, source)) {
+    data = DEFAULT_DATA;
+    // As with `--data`, the remembered flags decide which file is read.
+    const earlier = merge(recall().flags, given);
+    if (path === undefined && (earlier.conf_file !== undefined || earlier.host !== host)) {
+      ({ conf_file: path, host } = earlier);
+      [text, source] = await findText(path, host !== undefined);
+    }
+  }
   let [remembered, chosen] = [emptyNodeFile, new Set<string>()];
   let warnings: string[] = [];
   let sources: Record<string, string> = {};
   const amend = (entries: Entries) => {
     const textOf = (key: string) => entries.has(key) ? String(entries.get(key)!.value) : undefined;
-    data ??= embeddedPathOf(textOf("servers"));
+    const dataOfFile = embeddedPathOf(textOf("servers"));
+    // A node with another datastore has nothing to do with the default file.
+    if (dataOfFile !== DEFAULT_DATA || !given.servers) data ??= dataOfFile;
     const stored = recall();
     remembered = { ...stored, flags: merge(stored.flags, flags) };
     const nodeFile = () => data === undefined ? "the cluster" : nodeFileOf(data);
@@ -128,7 +152,8 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
       for (const [key, text] of Object.entries(inherited)) {
         if (text !== (defaultsWithHost(textOf)[key] ?? findOption(key)?.[1].default)) sources[key] = "inherited";
       }
-      override(entries, unset(defaultsWithHost(textOf)), () => source);
+      const defaults = { ...defaultsWithHost(textOf), servers: data === undefined ? "embedded" : `embedded:${data}` };
+      override(entries, unset(defaults), () => source);
     }
     if (textOf("workers")?.toLowerCase() === "auto") {
       // Each worker of a member owns keys, so it must return even on a machine with fewer cores.
@@ -156,7 +181,7 @@ export async function loadProgramConf(flags: Settings, known?: NodeFile): Promis
     sources[optionOf(key)] === "variable" && !secretKeys.includes(key)
   );
   const recalled = { remembered, nodeFile: data && nodeFileOf(data), variables: Object.fromEntries(used) };
-  return { ...parsed, conf, notices, source, warnings, chosen, ...recalled };
+  return { ...parsed, conf, notices, source, warnings, chosen, ...recalled, hasDefaultData: data === DEFAULT_DATA };
 }
 
 /**
@@ -210,7 +235,7 @@ function describeRemembered({ flags, inherited }: NodeFile, given: Settings, sou
 export async function asksForJsonLog(flags: Settings): Promise<boolean> {
   let given = { ...readVariables(), ...flags };
   try {
-    const data = given.data ?? embeddedPathOf(given.servers);
+    const data = given.data ?? (given.servers ?? given.conf_file ? embeddedPathOf(given.servers) : DEFAULT_DATA);
     if (data !== undefined) given = merge(readNodeFile(nodeFileOf(data))?.flags ?? {}, given);
   } catch {
     // The node file is what is invalid.
@@ -226,6 +251,11 @@ async function findText(path: string | undefined, hasHost: boolean): Promise<[te
   return path === undefined ? [builtInText, BUILT_IN_NAME] : [await readConfFile(path), path];
 }
 
+/** True if a configuration file names no datastore, or the default one. */
+function leavesDefaultData(text: string, source: string): boolean {
+  const servers = readEntries(text, source).get("servers");
+  return servers === undefined || embeddedPathOf(String(servers.value)) === DEFAULT_DATA;
+}
 function isEmbedded(servers: string): boolean {
   const server = dataStoreAddress.parse(servers);
   return !(server instanceof Problem) && server.kind === "embedded";
@@ -300,7 +330,7 @@ function withPorts(written: Values, { port, stats_addr, stats_port }: Settings):
   return values;
 }
 
-/** The built-in configuration. */
+/** The built-in configuration, but with the data in memory. */
 export function defaultConf(): Conf {
-  return parseConf(builtInText, BUILT_IN_NAME).conf;
+  return parseAmended(builtInText, BUILT_IN_NAME, (entries) => entries.set("servers", { value: "embedded" })).conf;
 }

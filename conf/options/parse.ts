@@ -74,6 +74,11 @@ export function parseAmended(
   return new ConfParser(source).parse(text, amend, adjust);
 }
 
+/** The options of a file, unchecked. Throws a ConfError if it has no pool. */
+export function readEntries(text: string, source: string): Entries {
+  return new ConfParser(source).read(text).entries;
+}
+
 class ConfParser {
   readonly #source: string;
   readonly #problems: ConfProblem[] = [];
@@ -85,11 +90,16 @@ class ConfParser {
     this.#source = source;
   }
 
-  parse(text: string, amend: (entries: Entries) => void, adjust: (values: Values) => Values): ParsedConf {
+  read(text: string): { name: string; outline: readonly OutlineKey[]; entries: Entries } {
     const root = this.#parseYaml(text);
     const outline = outlineYaml(text);
     const { name, entries } = this.#findPool(root, outline);
     for (const [key, value] of entries) this.#entries.set(key, { value });
+    return { name, outline, entries: this.#entries };
+  }
+
+  parse(text: string, amend: (entries: Entries) => void, adjust: (values: Values) => Values): ParsedConf {
+    const { name, outline } = this.read(text);
     amend(this.#entries);
     // With `host`, a missing `listen` has a default.
     if (this.#entries.get("listen")?.value === "none") this.#entries.delete("listen");

@@ -95,7 +95,6 @@ export function defaultsWithHost(textOf: (key: string) => string | undefined): S
     listen: at(8102, !unprotectedPorts(textOf).includes("listen")),
     dyn_listen: at(own.port, true),
     stats_listen: at(22222, !unprotectedPorts(textOf).includes("stats_listen")),
-    servers: "embedded",
     read_consistency: "dc_quorum",
     write_consistency: "dc_quorum",
     replication: "ordered",

@@ -46,10 +46,13 @@ export async function startNode(conf: Conf | JoinOptions, overrides: Overrides =
   const { StartingPort } = await import("./stats_port.ts");
   const flags = { ...options, host, secret, join: join.join(), ...data !== undefined && { data } };
   const progress = overrides.servesStats === false ? undefined : new StartingPort(logger);
-  return await withWatchdog(
-    logger,
-    (watchdog) => JoinedNode.start(flags, { ...overrides, logger }, thisMachine(undefined, watchdog, progress)),
-  );
+  return await withWatchdog(logger, (watchdog) => {
+    const machine = thisMachine(undefined, watchdog, progress);
+    return JoinedNode.start(flags, { ...overrides, logger }, {
+      ...machine,
+      loadConf: (flags, known) => machine.loadConf(flags, known, { lacksDefaultData: true }),
+    });
+  });
 }
 
 async function withWatchdog(

@@ -7,6 +7,7 @@
  *     node.db.5-foreign          another program's file, whose name a segment needed
  *     node.db.backup             the SQLite file of 0.1, after its conversion
  *     node.db-reserve            space for a full disk; locked while a process uses the files
+ *     node.db-lock               locked by the program that uses the default data file
  *     node.db-seal               distinguishes the original files from a copy
  *     node.db-damaged/           damaged segments that were replaced
  *     node.db-backlog/           the writes that another datacenter is missing
@@ -37,6 +38,9 @@ export function backupPath(path: string): string {
 }
 export function reservePath(path: string): string {
   return `${path}-reserve`;
+}
+export function lockPath(path: string): string {
+  return `${path}-lock`;
 }
 export function sealPath(path: string): string {
   return `${path}-seal`;

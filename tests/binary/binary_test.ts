@@ -95,6 +95,7 @@ function defaultPortsProblem(): string | undefined {
 testInstalled("without a configuration file it uses the embedded one", async (installation) => {
   await using node = await installation.start([]);
   assertStringIncludes(node.banner, "configured by conf/dynomite.yml (built in)");
+  assertStringIncludes(node.banner, "in dynomite.db");
   assertEquals(await call(8102, "SET", "city", "Lisbon"), "OK");
   assertEquals(await call(8102, "GET", "city"), "Lisbon");
   const answer = await fetch("http://127.0.0.1:22222/info");

@@ -57,7 +57,7 @@ Deno.test("INFO memory tells the data from the log", async () => {
 Deno.test("an idle node returns the memory of a burst", { ignore: Deno.build.os !== "linux" }, async () => {
   await using folder = new Folder();
   const port = freePort();
-  await using node = await Program.start(portFlags(port), folder.path);
+  await using node = await Program.start([...portFlags(port), "--servers", "embedded"], folder.path);
   using client = await RespClient.connect(port);
   const before = await megabytes(client, "used_memory_rss");
   // The values that stay lie between the freed ones, so the C library doesn't return those by itself.

@@ -22,7 +22,7 @@ async function send(from: Machine, flags: string, ...commands: string[]): Promis
 }
 
 testOn("an ACL file without the default user opens no port", async (a, b) => {
-  const common = "--set aclfile=users.acl --set sentinel_port_offset=20000";
+  const common = "--servers embedded --set aclfile=users.acl --set sentinel_port_offset=20000";
   for (const line of ["--host a.example", "--set listen=0.0.0.0:8102 --set redis_cluster=true"]) {
     await a.start(`${line} ${common}`).says("is ready");
     await a.says("protected mode");
@@ -56,7 +56,7 @@ testOn("a client certificate is a credential, and TLS alone isn't", async (a, b)
   await using folder = new CertificateFolder();
   folder.write("a", await (await TestAuthority.create()).issue(["a.example"]));
   const path = `${folder.path}/a`;
-  const line = "--host a.example --set aclfile=users.acl --set listen_tls=0.0.0.0:8103 " +
+  const line = "--host a.example --servers embedded --set aclfile=users.acl --set listen_tls=0.0.0.0:8103 " +
     `--set tls_cert_file=${path}.crt --set tls_key_file=${path}.key`;
   const tls = `-p 8103 --tls --cacert ${path}-ca.crt --cert ${path}.crt --key ${path}.key`;
   await a.start(`${line} --set tls_client_ca_file=${path}-ca.crt`).says("is ready");

@@ -23,7 +23,9 @@ async function primaryFirst(machines: readonly Machine[]): Promise<[Machine, Mac
 Deno.test("deno task start runs a node from the sources", async () => {
   const port = freePort();
   const ports = [`--port=${port}`, `--stats-port=${freePort()}`, `--set=dyn_listen=127.0.0.1:${freePort()}`];
-  const command = { program: Deno.execPath(), args: ["task", "start", ...ports], endSignal: "SIGTERM" } as const;
+  // A task runs in the repository.
+  const args = ["task", "start", "--servers=embedded", ...ports];
+  const command = { program: Deno.execPath(), args, endSignal: "SIGTERM" } as const;
   await using _node = await startProcess(command, "is ready");
   using client = await RespClient.connect(port);
   assertEquals((await client.call("SET", "greeting", "hello")).text, "OK");

@@ -49,7 +49,10 @@ Deno.test("with --host, a port is open to other machines only if it is protected
     const { listen, dynListen, statsListen } = await load(`--host ${flags}`);
     assertEquals([listen!, dynListen!, statsListen].map(formatAddress).join(" "), expected);
   }
-  assertEquals(findWeaknesses(await load("--host a")), ["not durable: the data is only in memory (--data)"]);
+  assertEquals(findWeaknesses(await load("--host a")), []);
+  assertEquals(findWeaknesses(await load("--host a --servers embedded")), [
+    "not durable: the data is only in memory (--data)",
+  ]);
 });
 
 Deno.test("flags that don't fit each other are refused with the reason", async () => {
@@ -63,7 +66,7 @@ Deno.test("flags that don't fit each other are refused with the reason", async (
     "--host b --secret-file /no/such/file": "secret_file: /no/such/file: ",
     "--host a --servers 127.0.0.1:6379": "requires --data",
     "--host a --set tokens=5": "the cluster chooses the tokens",
-    "--host a --set workers=2": "workers: requires --data FILE with host",
+    "--host a --servers embedded --set workers=2": "workers: requires --data FILE with host",
     "--set timout=5": "the command line: timout: unknown option; did you mean timeout?",
   };
   for (const [line, text] of Object.entries(problems)) await assertRejects(() => load(line), Error, text);

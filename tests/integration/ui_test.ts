@@ -463,7 +463,7 @@ testWith([BROWSER, LOOPBACK_ADDRESSES], "/ui shows moving keys, events and a ful
   const [port, statsPort, peerPort] = [freePort(), freePort(), freePort()];
   const start = async (host: string) => {
     const line = `--host ${host}:${peerPort} --port ${port} -s ${statsPort} --join 127.0.0.1:${peerPort} --copies 1 ` +
-      "--secret 0123456789abcdef --set redis_cluster=false --set copy_rate=1mb";
+      "--servers embedded --secret 0123456789abcdef --set redis_cluster=false --set copy_rate=1mb";
     stack.use(await Program.start(line.split(" "), "."));
   };
   await start("127.0.0.1");
@@ -522,7 +522,7 @@ testWith(
     for (const host of ["127.0.0.1", "127.0.0.2"]) {
       const line =
         `--host ${host}:${peerPort} --port ${port} -s ${statsPort} --join 127.0.0.1:${peerPort} --copies 2 ` +
-        "--secret 0123456789abcdef --set redis_cluster=false --set slowlog_log_slower_than=1 " +
+        "--servers embedded --secret 0123456789abcdef --set redis_cluster=false --set slowlog_log_slower_than=1 " +
         "--set data_store_maxmemory=2mb --set data_store_maxmemory_policy=allkeys-lru";
       stack.use(await Program.start(line.split(" "), "."));
     }

@@ -1,5 +1,6 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
 import { type Address, formatAddress, isLocal, reachableHost } from "../../../core/system/transport.ts";
+import { DEFAULT_DATA } from "../../options/data_path.ts";
 import type { Conf } from "../../options/schema.ts";
 import type { JoinFacts, RunningNode } from "../../setup/running_node.ts";
 
@@ -35,9 +36,11 @@ export function joinHints({ conf, hasFounded, gain, showsSecret, secretFile }: J
   const { host, listen, statsListen, datacenter, rack, server } = conf;
   const data = server.kind !== "embedded"
     ? ` --data node.db --servers ${conf.workers > 1 ? "'[HOST:PORT, ...]'" : "HOST:PORT"}`
-    : server.path
-    ? " --data node.db"
-    : "";
+    : server.path === undefined
+    ? " --servers embedded"
+    : server.path === DEFAULT_DATA
+    ? ""
+    : " --data node.db";
   const workers = conf.workers > 1 ? ` --workers ${conf.workers}` : "";
   const closed = [
     ...listen && isLocal(listen) && (conf.requirepass ?? conf.aclFile) === undefined ? ["clients need --password"] : [],

@@ -19,6 +19,7 @@ import type { JoinFacts, RunningNode } from "../../setup/running_node.ts";
 import { joinHints, startBanner } from "./banner.ts";
 import { programCommit } from "./commit.ts";
 import { reportReady, startDaemon } from "../../setup/process/daemon.ts";
+import { lockDefaultData } from "../../setup/process/default_data.ts";
 import { choosePorts } from "./free_ports.ts";
 import { readPageCaches } from "../../../core/system/deno_page_cache.ts";
 import { raiseDescriptorLimit, readKernelSettings } from "../../../core/system/deno_process.ts";
@@ -57,6 +58,7 @@ interface NamedConf extends ParsedConf {
   readonly warnings: readonly string[];
   /** The file name, or the name of the built-in configuration. */
   readonly source: string;
+  readonly hasDefaultData: boolean;
   /** Reloads the configuration. Throws a ConfError if it is invalid. */
   readAgain(): Promise<Conf>;
 }
@@ -144,7 +146,7 @@ async function generateCluster(flags: Flags, datacenters: readonly DatacenterLay
 async function readConf(flags: Flags): Promise<NamedConf | undefined> {
   const load = () => loadProgramConf(flags.options);
   try {
-    const { conf: written, notices, warnings: ofSecrets, source } = await load();
+    const { conf: written, notices, warnings: ofSecrets, source, hasDefaultData } = await load();
     const isBesideOthers = flags.port !== undefined && flags.confFile === undefined && !flags.testConf &&
       written.host === undefined;
     const ports = isBesideOthers ? choosePorts(written, flags.statsPort !== undefined) : undefined;
@@ -157,6 +159,7 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
       notices: [...notices, ...mistakes, ...findWeaknesses(conf), ...ports?.notices ?? []],
       warnings,
       source,
+      hasDefaultData,
       readAgain,
     };
   } catch (error) {
@@ -173,7 +176,8 @@ async function readConf(flags: Flags): Promise<NamedConf | undefined> {
 }
 
 /** Runs a node until a signal stops it. */
-async function runNode(flags: Flags, { conf, notices, warnings, source, readAgain }: NamedConf): Promise<number> {
+async function runNode(flags: Flags, named: NamedConf): Promise<number> {
+  const { conf, notices, warnings, source, readAgain } = named;
   // The parent of a daemon reads its stdout; its stderr is closed.
   const printFailure = (reason: string) =>
     printLine(flags.daemonChild ? Deno.stdout : Deno.stderr, `dynomite: failed to start: ${reason}`);
@@ -215,6 +219,7 @@ async function runNode(flags: Flags, { conf, notices, warnings, source, readAgai
     exit: (code) => Deno.exit(code),
   });
   try {
+    using _lock = named.hasDefaultData ? lockDefaultData() : undefined;
     if (flags.pidFile !== undefined) pidFile = PidFile.create(flags.pidFile);
     if (conf.server.kind === "embedded" && conf.server.path !== undefined) readPageCaches();
     const platform = readPlatform();

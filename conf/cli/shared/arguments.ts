@@ -138,11 +138,8 @@ export async function connect(given: Partial<CommonArguments>): Promise<AdminCli
 export async function findConf({ address, confFile, data }: Partial<CommonArguments>): Promise<Conf | undefined> {
   if (address !== undefined && confFile === undefined && data === undefined) return undefined;
   // A command opens no port, so the check for unprotected ports doesn't apply.
-  const { conf, remembered } = await loadProgramConf({
-    insecure: "true",
-    ...confFile && { conf_file: confFile },
-    ...data && { data },
-  }, data === undefined ? undefined : recallForCommand(data));
+  const flags = { insecure: "true", ...confFile && { conf_file: confFile }, ...data && { data } };
+  const { conf, remembered } = await loadProgramConf(flags, undefined, { recall: recallForCommand });
   if (conf.host !== undefined) {
     const current = (name: CredentialName, configured: string | undefined) =>
       (remembered.credentials?.changes.find((change) => change.name === name)?.value ?? configured) || undefined;

@@ -1,6 +1,7 @@
 /** The sample configurations of this folder by file name. `deno task docs` writes them. */
 import { describeNode } from "../../cluster/files.ts";
 import { planCluster } from "../../cluster/plan.ts";
+import { DEFAULT_DATA } from "../../options/data_path.ts";
 import type { Sample } from "../../options/sample.ts";
 import { parseFlags } from "../../cli/flags.ts";
 
@@ -26,14 +27,14 @@ export const samples: Readonly<Record<string, Sample>> = {
     purpose:
       "Every option with its description. To set an option that is commented out, remove the # in front of it; the value " +
       "shown is the default.",
-    values: { ...localAddresses, servers: "embedded" },
+    values: { ...localAddresses, servers: `embedded:${DEFAULT_DATA}` },
     explained: true,
   },
   "dynomite.yml": {
     purpose:
-      "The built-in configuration, used without -c: one node for clients on this machine, with its data in memory. " +
-      "all_options.yml explains the options.",
-    values: { ...localAddresses, servers: "embedded" },
+      "The built-in configuration, used without -c: one node for clients on this machine, with its data in a file in " +
+      "the current folder. all_options.yml explains the options.",
+    values: { ...localAddresses, servers: `embedded:${DEFAULT_DATA}` },
   },
   "embedded_durable.yml": {
     purpose:

@@ -109,6 +109,13 @@ Deno.test("planCluster() applies settings to every node and fills their placehol
   assertEquals(confs[1]!.statsListen, { kind: "tcp", host: "127.0.0.1", port: 9010 });
 });
 
+Deno.test("planCluster() gives each node a data file, unless servers is set", () => {
+  const serversOf = (settings?: ClusterRequest["settings"]) =>
+    planCluster({ datacenters: [{ name: "dc1", racks: 2, nodes: 1 }], settings }).map(({ values }) => values.servers);
+  assertEquals(serversOf(), ["embedded:dc1-rack1-node1.db", "embedded:dc1-rack2-node1.db"]);
+  assertEquals(serversOf([{ key: "servers", value: "embedded" }]), ["embedded", "embedded"]);
+});
+
 Deno.test("planCluster() reads a setting in brackets as a list, if the option has one", () => {
   const key = "hash_tag_prefixes";
   const settings = [{ key, value: '["rq:", jobs]' }, { key: "hash_tag", value: "[]" }];
