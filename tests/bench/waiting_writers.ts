@@ -1,5 +1,7 @@
 /** Clients that wait for a replica behind their writes, which `redis-benchmark` can't. */
 import { encode, LF } from "../../core/lib/bytes.ts";
+import { sleep } from "../../core/system/clock.ts";
+import { RespClient } from "../support/resp_client.ts";
 import type { Load, Measured, Values } from "./redis_benchmark.ts";
 
 /** The number of lines in the reply to each. */
@@ -40,9 +42,18 @@ export async function setAndWait(
     }
   };
   const startedAt = performance.now();
-  await Promise.all(Array.from({ length: clients }, run));
+  let isDone = false;
+  // Redis can sleep for up to a second while all its clients are in WAITAOF.
+  const waking = wait === "WAITAOF 1 1 0" && pingUntil(port, () => isDone);
+  await Promise.all(Array.from({ length: clients }, run)).finally(() => isDone = true);
   const seconds = (performance.now() - startedAt) / 1000;
+  await waking;
   times.sort((a, b) => a - b);
   const at = (share: number) => times[Math.floor(share * times.length)]!;
   return { requestsPerSecond: times.length * depth / seconds, p50Ms: at(0.5), p99Ms: at(0.99) };
+}
+
+async function pingUntil(port: number, isDone: () => boolean): Promise<void> {
+  using client = await RespClient.connect(port);
+  for (; !isDone(); await sleep(1)) await client.call("PING");
 }

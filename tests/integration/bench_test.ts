@@ -62,6 +62,7 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
   );
   const measured = rows.filter((row) => row[1] === "SET 4 KB" && figureOf(row[4]) > 0).map((row) => row[2]);
   const names = [
+    "Redis, AOF, TLS, WAITAOF",
     "Redis, AOF, TLS, WAIT 1",
     "Redis, 2 replicas",
     "floor",
@@ -81,7 +82,7 @@ testWith(programs, "bench replicas compares three racks with Redis and its repli
 testWith(programs, "bench replicas spreads a mixed load over all nodes", async () => {
   const { rows } = await bench("replicas", "--commands", "at all nodes", "--contenders", "standard,AOF");
   const measured = rows.filter((row) => row[1] === "10% writes, at all nodes" && figureOf(row[4]) > 0);
-  assertEquals(measured.map((row) => row[2]), ["standard cluster", "Redis, AOF"]);
+  assertEquals(measured.map((row) => row[2]), ["standard cluster", "standard, faster options", "Redis, AOF"]);
 });
 
 testWith(["memcached"], "bench replicas compares a Memcached cluster with Memcached", async () => {
