@@ -173,7 +173,7 @@ class Check {
   }
 
   embeddedEngine(): void {
-    const { server, autoEjectHosts } = this.#values;
+    const { server, autoEjectHosts, dataStore, replication } = this.#values;
     if (!server) return;
     if (server.kind === "embedded") {
       const forPeersToo = this.#hasPeers() ? [] : ["autoEjectHosts", "serverFailureLimit", "maxLinkPending"] as const;
@@ -187,8 +187,10 @@ class Check {
         this.noEffect(field, "servers isn't the embedded engine");
       }
     }
-    if (server.kind !== "embedded" || server.path === undefined) {
+    if (server.kind === "embedded" && server.path === undefined) {
       this.noEffect("dataStoreSync", "servers isn't an embedded engine with a file (embedded:/path/to.db)");
+    } else if (server.kind !== "embedded" && (dataStore === "memcached" || replication === "leaderless")) {
+      this.noEffect("dataStoreSync", "in front of a server, it needs Redis and ordered replication");
     }
   }
 

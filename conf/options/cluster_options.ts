@@ -81,9 +81,14 @@ const datastoreForms: Readonly<Partial<Record<ConfField, StoredForm>>> = {
   },
 };
 
-/** True if a server has this setting in place of the node. */
-export function isOfServer(field: ConfField, { server }: Conf): boolean {
+/** True if a command that changes the option changes a setting of the node's server. */
+export function isSetInServer(field: ConfField, { server }: Conf): boolean {
   return field in datastoreForms && server.kind !== "embedded";
+}
+/** True if a server has this setting in place of the node. Replicas in a Redis server wait for its fsyncs. */
+export function isOfServer(field: ConfField, conf: Conf): boolean {
+  const awaitsSyncs = field === "dataStoreSync" && conf.dataStore === "redis" && conf.replication === "ordered";
+  return isSetInServer(field, conf) && !awaitsSyncs;
 }
 
 export function settingNameOf(field: SettableField): string {

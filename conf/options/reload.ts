@@ -1,4 +1,5 @@
 /** Determines what a configuration reload changes in a running node. conf/setup/reload.ts applies the result. */
+import { isOfServer } from "./cluster_options.ts";
 import { formatField } from "./describe.ts";
 import { type Conf, type ConfField, optionRows, options } from "./schema.ts";
 
@@ -25,7 +26,7 @@ const conditions = {
   clientIdentity: always,
   maxMemoryBytes: isEmbedded,
   maxMemoryPolicy: isEmbedded,
-  dataStoreSync: isEmbedded,
+  dataStoreSync: (current) => !isOfServer("dataStoreSync", current),
   copyRate: always,
   requirepass: always,
   adminToken: always,

@@ -81,6 +81,7 @@ export function openDataStore(
   );
   datastore.snapshots = snapshots;
   datastore.cursors = cursors;
+  datastore.logDatastore?.syncs?.setLevel(conf.dataStoreSync);
   return datastore;
 }
 

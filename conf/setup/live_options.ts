@@ -1,8 +1,10 @@
 /** The options of a running node: its configuration, overridden by the cluster's settings. */
+import type { ServerSyncControl } from "../../core/contracts/server_sync.ts";
 import type { OptionControl, OptionSummary, OptionValue, SettingChange } from "../../core/contracts/setting.ts";
 import type { Node } from "../../core/node/node.ts";
 import { Consistency, consistencyNames } from "../../core/pipeline/consistency.ts";
 import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
+import { TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { checkConf } from "../options/check.ts";
 import {
   configurationOf,
@@ -11,6 +13,7 @@ import {
   findField,
   formatValue,
   isOfServer,
+  isSetInServer,
   isSettable,
   parseValue,
   readStored,
@@ -67,7 +70,7 @@ export class LiveOptions implements OptionControl {
     if (value instanceof Problem) return false;
     this.#update({ [field]: value });
     this.#use(field, workerConf(this.#effective, this.#node.workers?.number ?? 1));
-    return !isOfServer(field, this.#configured);
+    return !isSetInServer(field, this.#configured);
   }
   #wanted(field: SettableField): unknown {
     const stored = this.#node.settings.valueOf(settingNameOf(field));
@@ -87,6 +90,10 @@ export class LiveOptions implements OptionControl {
     this.#values = Object.fromEntries(
       fields.map((field) => [options[field].key, formatValue(field, conf[field]) ?? ""]),
     );
+  }
+  get #serverSyncs(): ServerSyncControl | undefined {
+    const { dataStore } = this.#node;
+    return dataStore instanceof TcpDataStore ? dataStore.logDatastore?.syncs : undefined;
   }
   #use(field: SettableField & LiveField, conf: Conf): unknown {
     const node = this.#node;
@@ -116,6 +123,7 @@ export class LiveOptions implements OptionControl {
       case "maxMemoryPolicy":
         return engine?.setEvictionPolicy(conf.maxMemoryPolicy);
       case "dataStoreSync":
+        this.#serverSyncs?.setLevel(conf.dataStoreSync);
         return engine?.file && (engine.file.synchronous = conf.dataStoreSync);
       case "copyRate":
         return node.logs.resyncThrottle.rateMax = conf.copyRate;
@@ -174,12 +182,13 @@ export class LiveOptions implements OptionControl {
       host !== undefined && levels.write === Consistency.One && "write_consistency=dc_one",
       insecure && "insecure=true",
       enableDebugCommand && "enable_debug_command=true",
+      this.#serverSyncs?.risk,
     ];
     // The stats port changes the levels of one node.
     const [read_consistency, write_consistency] = [consistencyNames[levels.read], consistencyNames[levels.write]];
     return {
       values: { ...this.#values, read_consistency, write_consistency },
-      unsafe: unsafe.filter((one) => one !== false),
+      unsafe: unsafe.filter((one) => typeof one === "string"),
     };
   }
 

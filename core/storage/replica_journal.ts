@@ -13,7 +13,8 @@
  *
  * The last entries that were sent count as applied, because they are sent together with the record. A restarted replica
  * offers them in elections, because they may have been acknowledged. And it doesn't apply them again if another replica
- * or datacenter sends them.
+ * or datacenter sends them. A replica that waits for fsyncs offers only the position, because a power failure can cut
+ * the writes off from their record. It acknowledges entries only once a record with their position is fsynced.
  *
  * A record can't name the keys of a script, a FLUSHDB or a command that uses two databases. So a kill during one of
  * them, or within 5 seconds of one that was the last write, can need a full resync. If only this replica has the latest

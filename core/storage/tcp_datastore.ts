@@ -3,6 +3,7 @@ import { ShardSubscriptions } from "./shard_subscriptions.ts";
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type CursorPeers, type DataStore, type SnapshotService } from "../contracts/datastore.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
+import type { ServerSyncControl } from "../contracts/server_sync.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
   DATASTORE_IDLE_MS,
@@ -43,6 +44,8 @@ export interface ServerReplicas extends LogDatastore {
   readonly isStarted: boolean;
   /** Deletes the journal, which no longer matches the data. Undefined if there is none. */
   readonly deleteRequest?: Request | undefined;
+  /** Undefined for a cache. */
+  readonly syncs?: ServerSyncControl;
   /** What a request counts as; undefined if it is brief. */
   workOf?(request: Request): keyof ServerWork | undefined;
   /** A client has changed settings of the server. */

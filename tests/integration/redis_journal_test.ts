@@ -1,5 +1,6 @@
 /** What a Redis server stores of the logs, and what a replica makes of it: protocols/redis/server/journal.ts. */
 import { assert, assertEquals, assertRejects } from "@std/assert";
+import type { SyncLevel } from "../../core/contracts/server_sync.ts";
 import { CommandKind } from "../../core/effects/effect.ts";
 import { LogMemory } from "../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../core/replication/log/stored_log.ts";
@@ -25,8 +26,8 @@ class LoggedReplica implements AsyncDisposable {
     }
   }
   /** Settles when the server can be used. */
-  static async open(server: RealServer): Promise<LoggedReplica> {
-    return new LoggedReplica(await TestRedisReplica.open(server));
+  static async open(server: RealServer, level?: SyncLevel): Promise<LoggedReplica> {
+    return new LoggedReplica(await TestRedisReplica.open(server, undefined, level));
   }
   get engine() {
     return this.#replica.engine;
@@ -93,51 +94,53 @@ testWith(["redis-server"], "a restarted node has the entries again that had to s
   assertEquals([replica.log.after > 7, replica.log.end], [true, replica.log.after]);
 });
 
-testWith(
-  ["redis-server"],
-  "a killed server has all entries of the log, except for keys that the journal names",
-  async () => {
-    const folder = await Deno.makeTempDir();
-    const args = ["--appendonly", "yes", "--appendfsync", "no"];
-    let server = await startRedis({ folder, args });
-    try {
-      await using replica = await LoggedReplica.open(server);
-      let certain = 0;
-      for (let kill = 0; kill < KILLS; kill++) {
-        const { restarts } = replica.engine;
-        const start = replica.log.end;
-        const increment = async (first: number) => {
-          for (let i = first; replica.engine.restarts === restarts && replica.engine.isServing; i++) {
-            await replica.run("INCR", `counter ${kill}:${i % COUNTERS}`).catch(() => {});
+for (const level of ["full", "off"] as const) {
+  testWith(
+    ["redis-server"],
+    `a killed server has all entries of the log, except for keys that the journal names (${level})`,
+    async () => {
+      const folder = await Deno.makeTempDir();
+      const args = ["--appendonly", "yes", "--appendfsync", "no"];
+      let server = await startRedis({ folder, args });
+      try {
+        await using replica = await LoggedReplica.open(server, level);
+        let certain = 0;
+        for (let kill = 0; kill < KILLS; kill++) {
+          const { restarts } = replica.engine;
+          const start = replica.log.end;
+          const increment = async (first: number) => {
+            for (let i = first; replica.engine.restarts === restarts && replica.engine.isServing; i++) {
+              await replica.run("INCR", `counter ${kill}:${i % COUNTERS}`).catch(() => {});
+            }
+          };
+          const clients = Promise.all([1, 5, 12, 30].map(increment));
+          await until("there are entries", () => replica.log.end > start + 500);
+          await server.stop("SIGKILL");
+          await clients;
+          server = await startRedis({ folder, args, port: server.port });
+          await until("the server is back", () => replica.engine.isServing);
+          replica.recover();
+          const { log } = replica;
+          assert(log.end > start && log.isConsistent, `the log ends at ${log.end}`);
+          const counts = new Map<string, number>();
+          for (const { effects } of log.slice(start)) {
+            for (const key of effects[0]!.keys) counts.set(key, (counts.get(key) ?? 0) + 1);
           }
-        };
-        const clients = Promise.all([1, 5, 12, 30].map(increment));
-        await until("there are entries", () => replica.log.end > start + 500);
-        await server.stop("SIGKILL");
-        await clients;
-        server = await startRedis({ folder, args, port: server.port });
-        await until("the server is back", () => replica.engine.isServing);
-        replica.recover();
-        const { log } = replica;
-        assert(log.end > start && log.isConsistent, `the log ends at ${log.end}`);
-        const counts = new Map<string, number>();
-        for (const { effects } of log.slice(start)) {
-          for (const key of effects[0]!.keys) counts.set(key, (counts.get(key) ?? 0) + 1);
+          using client = await RespClient.connect(server.port);
+          for (const [key, count] of counts) {
+            if (replica.uncertainKeys.includes(key)) continue;
+            assertEquals((await client.call("GET", key)).text, String(count), key);
+            certain++;
+          }
         }
-        using client = await RespClient.connect(server.port);
-        for (const [key, count] of counts) {
-          if (replica.uncertainKeys.includes(key)) continue;
-          assertEquals((await client.call("GET", key)).text, String(count), key);
-          certain++;
-        }
+        assert(certain > 0, "the journal names all keys");
+      } finally {
+        await server.stop();
+        await Deno.remove(folder, { recursive: true });
       }
-      assert(certain > 0, "the journal names all keys");
-    } finally {
-      await server.stop();
-      await Deno.remove(folder, { recursive: true });
-    }
-  },
-);
+    },
+  );
+}
 
 testWith(["redis-server"], "a new connection closes the previous one of this node first", async () => {
   await using server = await startRedis();

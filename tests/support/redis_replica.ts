@@ -4,6 +4,7 @@
  *     await using primary = await TestRedisReplica.open(server);
  *     const { reply, effects } = await primary.execute(["SPOP", "set"]);
  */
+import type { SyncLevel } from "../../core/contracts/server_sync.ts";
 import type { CommandKind, Effect } from "../../core/effects/effect.ts";
 import { EffectList } from "../../core/effects/effect_list.ts";
 import type { ReplicaDatastore } from "../../core/effects/replica_datastore.ts";
@@ -69,7 +70,11 @@ export class TestRedisReplica implements AsyncDisposable {
       owns: owns ?? (() => true),
     });
   }
-  static async open(server: RealServer, owns?: (key: Uint8Array) => boolean): Promise<TestRedisReplica> {
+  static async open(
+    server: RealServer,
+    owns?: (key: Uint8Array) => boolean,
+    level: SyncLevel = "full",
+  ): Promise<TestRedisReplica> {
     const protocol = new RedisProtocol();
     using client = await RespClient.connect(server.port);
     for (const { request, learn } of protocol.server.queries) {
@@ -77,6 +82,7 @@ export class TestRedisReplica implements AsyncDisposable {
       learn(Reply.of((await client.replies(1))[0]!.raw));
     }
     const replica = new TestRedisReplica(server, protocol, owns);
+    replica.engine.syncs.setLevel(level);
     await new Promise<void>((resolve) => {
       replica.engine.onAnswers = () => void (replica.engine.isServing && resolve());
     });

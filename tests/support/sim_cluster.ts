@@ -70,6 +70,8 @@ export interface SimClusterOptions {
   readonly hasBacklogFiles?: boolean;
   /** Each node has a Redis server, which outlives it. Default: the embedded engine. */
   readonly hasRedis?: boolean;
+  /** Called for each of those servers before its node starts. */
+  prepareRedis?(server: SimRedis): void;
   /** Each node has a Memcached server, which outlives it. */
   readonly hasMemcached?: boolean;
   /** Each node has its data in a file, on a simulated disk. Default: in memory. */
@@ -126,6 +128,7 @@ export class SimCluster extends SimWorld {
       if (options.hasMemcached === true) return { ...conf, server: cluster.#startMemcached(i) };
       return options.hasRedis === true ? { ...conf, server: cluster.#startRedis(i) } : conf;
     });
+    for (const server of cluster.servers) options.prepareRedis?.(server);
     await Promise.all(confs.map((conf, i) => cluster.#start(i, conf)));
     await cluster.clock.until(() => cluster.nodes.every(({ running }) => running.node.peers.list().every((p) => p.up)));
     return cluster;

@@ -4,7 +4,7 @@
  * table.
  */
 import { ByteWriter, decode, encode, equalsIgnoreCase, LF } from "../../core/lib/bytes.ts";
-import type { Request } from "../../core/pipeline/request.ts";
+import { Access, type Request } from "../../core/pipeline/request.ts";
 import { Engine } from "../../core/storage/embedded/mod.ts";
 import type { Watch } from "../../core/storage/embedded/watches.ts";
 import { sleep } from "../../core/system/clock.ts";
@@ -13,10 +13,12 @@ import type { Address, Connection, Listener } from "../../core/system/transport.
 import commands from "../../protocols/redis/commands/commands.json" with { type: "json" };
 import { RedisExecutor } from "../../protocols/redis/engine/executor.ts";
 import { RedisProtocol } from "../../protocols/redis/protocol/mod.ts";
+import { resolvedRequest } from "../../protocols/redis/wire/build_request.ts";
 import { embeddedVersion } from "../../protocols/redis/wire/datastore_version.ts";
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { isInteger } from "../../protocols/redis/wire/integers.ts";
 import type { MemoryNetwork } from "./memory_transport.ts";
+import { SimAof } from "./sim_aof.ts";
 import type { SimClock } from "./sim_clock.ts";
 
 interface Refusal {
@@ -51,6 +53,7 @@ export type Condition = keyof typeof refusals;
 const flagsOf = new Map(Object.entries(commands).map(([name, { flags }]) => [name, flags as readonly string[]]));
 
 export class SimRedis {
+  readonly aof: SimAof;
   condition: Condition | undefined;
   /** It answers SLOWLOG GET, though without entries. */
   hasSlowLog = false;
@@ -95,6 +98,7 @@ export class SimRedis {
       if (message.command.name !== "spublish") return;
       for (const connection of this.#connections) connection.writeShardMessage(message);
     };
+    this.aof = new SimAof(clock);
     this.#clock = clock;
     this.#network = network;
     this.#address = address;
@@ -116,6 +120,15 @@ export class SimRedis {
     this.#listener?.close();
     for (const { connection } of this.#connections) connection.close();
     this.#connections.clear();
+  }
+
+  /** Stops the server, and leaves it with the data of its append-only file. See `SimAof.losePower`. */
+  losePower(keep: (count: number) => number): void {
+    this.stop();
+    for (const request of [resolvedRequest(this.#protocol.table, ["FLUSHALL"]), ...this.aof.losePower(keep)]) {
+      this.#executor.execute(request, ReplyFormat.Resp2, new ByteWriter());
+      this.#engine.commit();
+    }
   }
 
   /** Evicts a key of database 0, as a full server does. */
@@ -144,6 +157,7 @@ export class SimRedis {
         if (count === null) break;
         if (this.delayMs > 0) await sleep(this.delayMs, this.#clock);
         if (this.cpuMsPerByte > 0) await this.#work(count * this.cpuMsPerByte);
+        if (!this.#connections.has(served)) break;
         end += count;
         let start = 0;
         for (let next = 0; start < end; start = next) {
@@ -154,13 +168,18 @@ export class SimRedis {
             this.slow.runs++;
             this.#busyUntil = this.#clock.now() + this.slow.ms;
           }
+          const { command: { name }, argCount } = parser.request;
+          const waits = name === "waitaof" && argCount > 1 && decode(parser.request.arg(1)) === "1";
           this.#execute(parser.request, served);
+          this.aof.commit();
+          if (waits && !this.aof.denied.has(name)) await this.aof.waitForFsync();
           served.out.copy(served.messages.take());
           served.messages.clear();
         }
         buffer.copyWithin(0, start, end);
         end -= start;
         if (this.#busyUntil > this.#clock.now()) await sleep(this.#busyUntil - this.#clock.now(), this.#clock);
+        if (this.aof.holdsReplies) await this.aof.fsync();
         // A subscriber gets its events without asking.
         for (const other of this.#connections) if (other !== served && other.getsEvents) other.flush().catch(() => {});
         // Replies that were produced while earlier ones were held must not be held for the whole time again.
@@ -205,7 +224,8 @@ export class SimRedis {
     } else if (served.queued !== undefined) {
       served.queued.push(request.copy());
       out.ascii("+QUEUED\r\n");
-    } else if (name === "ping") out.ascii("+PONG\r\n");
+    } else if (this.aof.answer(request, new RespWriter(out, served.replyFormat))) return;
+    else if (name === "ping") out.ascii("+PONG\r\n");
     else if (name === "info" && request.argCount === 2 && decode(request.arg(1)) === "server") {
       new RespWriter(out, served.replyFormat).bulkText(
         `redis_version:${embeddedVersion.version}\r\nrun_id:${this.#runs}\r\n`,
@@ -242,6 +262,7 @@ export class SimRedis {
     return "+OK\r\n";
   }
   #run(request: Request, { replyFormat, out, watch }: ServedConnection): void {
+    if (request.command.access === Access.Write) this.aof.add(request);
     // An event comes before the reply.
     const reply = new ByteWriter();
     // No connection waits: only transactions have such commands.

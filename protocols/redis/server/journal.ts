@@ -326,7 +326,7 @@ export class Journal implements DatastoreStatus, ReplySink {
     // A memory limit may have been set since the last check.
     this.hasMemoryLimit = true;
     this.#checkWritten(reply);
-    for (const replicaSet of this.#journals.keys()) this.logChanged(replicaSet);
+    this.allLogsChanged();
     return true;
   }
   onFailure(): void {}
@@ -373,13 +373,16 @@ export class Journal implements DatastoreStatus, ReplySink {
     this.#changedLists.add(replicaSet);
     this.#link?.scheduleFlush();
   }
-  /** To be called when the replication log has changed in any way other than by appending entries. */
+  /** Makes a record with the log's current position due. Any change of the log needs that, except for new entries. */
   logChanged(replicaSet: number): void {
     const journal = this.#journals.get(replicaSet);
     if (journal === undefined) return;
     journal.onLogChanged();
     this.#setDue(replicaSet, journal);
     this.#link?.scheduleFlush();
+  }
+  allLogsChanged(): void {
+    for (const replicaSet of this.#journals.keys()) this.logChanged(replicaSet);
   }
   /** Forgets all shards but `except`. Their records may stay in the server, because ids aren't reused. */
   deleteLogs(except?: ReadonlySet<number>): void {

@@ -25,6 +25,7 @@ import { hasCommand } from "../wire/transaction_codec.ts";
 const SELECT = "redis.call('SELECT',KEYS[2])";
 const READ = `${SELECT}return redis.call('HGETALL',KEYS[1])`;
 const WRITE = `${SELECT}redis.call('HDEL',KEYS[1],'')redis.call('HSET',KEYS[1],unpack(ARGV))`;
+const TOUCH = `${WRITE}redis.call('HDEL',KEYS[1],ARGV[1])`;
 /** Deletes the records, whose names are numbers, and the field named in ARGV[1]. */
 const DELETE = `${SELECT}for _,name in ipairs(redis.call('HKEYS',KEYS[1]))do ` +
   "if tonumber(name)or name==ARGV[1] then redis.call('HDEL',KEYS[1],name)end end";
@@ -44,6 +45,8 @@ const TRANSACTION_LENGTH = 5;
 
 export class RedisJournalCodec {
   readonly readCommand: Uint8Array;
+  /** Adds to the server's append-only file, and leaves the data as it was. */
+  readonly touchCommand: Uint8Array;
   /** Deletes all records. */
   readonly deleteRequest: Request;
   /** `readCommand` as a request that can be sent on any connection. */
@@ -70,6 +73,7 @@ export class RedisJournalCodec {
     this.#database = String(database);
     const keys = ["2", key, String(database)];
     this.readCommand = commandOf("EVAL", READ, ...keys);
+    this.touchCommand = commandOf("EVAL", TOUCH, ...keys, "sync", "");
     this.deleteRequest = buildRequest(protocol.table.find("eval")!, "EVAL", DELETE, ...keys);
     this.readRequest = buildRequest(protocol.table.find("eval")!, "EVAL", READ, ...keys);
     this.sizeRequest = buildRequest(protocol.table.find("info")!, "INFO", "keyspace");

@@ -4,6 +4,7 @@
  *     RedisReplica    one for each shard: clients' commands, effects, copies of keys
  *     WriteLink       the connection that all of them share
  *     Journal         what the server has stored of the logs, and whether it can serve
+ *     ServerSyncs     what it has fsynced
  *
  * A separate connection receives keyspace events for the keys that the server expires or evicts.
  */
@@ -26,6 +27,7 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import type { RedisProtocol } from "../protocol/mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
+import { AofWaiter } from "./aof_waiter.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
 import { MemoryLimit } from "./memory_limit.ts";
@@ -34,6 +36,7 @@ import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
 import { ServerMapStore } from "./server_map_store.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
+import { ServerSyncs } from "./server_syncs.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
 
 import { asWrite, deletionOf, existsCommand } from "../effects/key_commands.ts";
@@ -70,6 +73,7 @@ export interface RedisLogDatastoreOptions
 
 export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   onAnswers: (() => void) | undefined;
+  onSynced: (() => void) | undefined;
   onMayDiffer: ((reason: string) => void) | undefined;
   onExpired: (() => void) | undefined;
   /** The number of writes when the server had no keys. */
@@ -77,6 +81,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** The number of writes when the server was last checked for keys. */
   #checkedWrites = -1;
   readonly journal: Journal;
+  readonly syncs: ServerSyncs;
   readonly mapStore: ServerMapStore;
   readonly #options: RedisLogDatastoreOptions;
   readonly #parts: UpstreamParts;
@@ -112,11 +117,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#parts = parts;
     const { codec, credentials } = options;
     this.#address = formatAddress(options.address);
-    this.#link = new WriteLink(
-      { ...options, handshake: codec.handshake(credentials), transactions: codec.transactions },
-      parts,
-      this,
-    );
+    const linkOptions = { ...options, handshake: codec.handshake(credentials), transactions: codec.transactions };
+    this.#link = new WriteLink(linkOptions, parts, this);
     this.#memoryLimit = new MemoryLimit(this.#link);
     this.#transactions = new OwnTransactions(this.#link, options.protocol.table, codec.locksDatabase);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
@@ -143,6 +145,14 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       },
       onMayDiffer: (reason) => this.onMayDiffer?.(reason),
     });
+    this.syncs = new ServerSyncs({
+      ...stored,
+      link: this.#link,
+      journal: this.journal,
+      waiter: new AofWaiter(linkOptions, parts, options.journalCodec.touchCommand),
+      ask: (command) => this.#ask(command),
+      onSynced: () => this.onSynced?.(),
+    });
   }
 
   /** Settles after the first attempt to connect, even if it failed. */
@@ -162,7 +172,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#cancelRetry?.();
     this.#cancelUnlogged?.();
     if (this.isServing) await this.#writeLastRecords();
-    await Promise.all([this.#link.close(), this.#events.close()]);
+    await Promise.all([this.#link.close(), this.#events.close(), this.syncs.close()]);
   }
   async #writeLastRecords(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<unknown>();
@@ -207,6 +217,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
   onSettings(): void {
     this.#link.checkMemory();
+    this.syncs.checkSoon();
     // The check rejects only if the connection ends, and the next one is checked when it opens.
     this.journal.checkMemory(this.#link).catch(() => {});
   }
@@ -267,6 +278,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const { journal } = this;
     const own = {
       journal,
+      syncs: this.syncs,
       link: this.#link,
       transactions: this.#transactions,
       memoryLimit: this.#memoryLimit,
@@ -367,8 +379,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   }
 
   // ---- Events of the link
-  get recordSink(): Journal {
-    return this.journal;
+  get recordSink(): ServerSyncs {
+    return this.syncs;
   }
   async onOpening(): Promise<void> {
     this.#events.connectNow();
@@ -379,9 +391,11 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     await this.#enableScripts();
     codec.learnCalls(await this.#ask(callQuery));
     await this.#countKeys();
+    await this.syncs.check();
     await this.journal.opened(this.#link);
   }
   onOpen(): void {
+    this.syncs.opened();
     if (this.journal.hasMemoryLimit) this.#link.checkMemory();
     if (this.#linkProblem !== undefined) {
       this.#parts.logger.warn(
@@ -396,6 +410,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       this.#logUnstorableKeys();
       // The check rejects only if the connection ends, and the next one is checked when it opens.
       this.#checkSettings().catch(() => {});
+      this.syncs.checkSoon();
       this.journal.renew();
     });
     this.onAnswers?.();
@@ -419,13 +434,14 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     // The replicas find out what they have missed.
     this.#eventsLostAt = undefined;
     this.journal.closed();
+    this.syncs.closed();
     this.onAnswers?.();
   }
   onReplies(): void {
     this.onAnswers?.();
   }
   writeRecord(out: ByteWriter): number {
-    return this.journal.writeRecord(out);
+    return this.syncs.writeRecord(out);
   }
   onMessage(message: Reply): void {
     this.#options.scripts.onMessage(message);

@@ -76,12 +76,14 @@ import { ReportedKeys } from "./reported_keys.ts";
 import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.ts";
 import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
+import type { ServerSyncs } from "./server_syncs.ts";
 import { followed, SlowCall } from "./slow_call.ts";
 import { changesQuery, WatchedWrite, writesWatched } from "./watched_writes.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
   readonly protocol: ScriptParts["protocol"] & { readonly table: CommandTable };
   readonly journal: Journal;
+  readonly syncs: ServerSyncs;
   readonly logger: Pick<Logger, "error">;
   readonly memoryLimit: MemoryLimit;
   readonly cursors: ServerCursors;
@@ -158,6 +160,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   get keyCount(): number | undefined {
     const share = this.#range.isWhole ? 1 : this.#range.share;
     return share && Math.ceil(share * this.parts.keyCount());
+  }
+  get syncs(): ServerSyncs {
+    return this.parts.syncs;
   }
   get canRefuse(): boolean {
     return this.parts.journal.hasMemoryLimit;
@@ -800,7 +805,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
 
   // ---- The replication log
   load(log: LogPosition): StoredReplica | undefined {
-    return this.parts.journal.load(this.#range.replicaSet, log, () => this.#reported.wrongKeys);
+    const stored = this.parts.journal.load(this.#range.replicaSet, log, () => this.#reported.wrongKeys);
+    // The replica must not offer entries whose writes are lost, because others may have fsynced them.
+    return stored && this.syncs.followReplies ? { ...stored, isLatest: false } : stored;
   }
   saveState(): void {
     this.parts.journal.logChanged(this.#range.replicaSet);
@@ -808,6 +815,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   /** Retains the entry if entries are being kept. It is written with the journal's next record. */
   saveEntry(_position: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#keepsEntries) this.parts.journal.saveEntry(this.#range.replicaSet, bytes, start, end);
+    if (this.syncs.isRequired) this.parts.journal.logChanged(this.#range.replicaSet);
   }
   saveKeys(bytes: Uint8Array, start: number): void {
     this.parts.journal.writtenKeys.add(this.#range.replicaSet, bytes, start);

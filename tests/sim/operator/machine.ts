@@ -146,11 +146,11 @@ export class Machine extends SimMachine<State> {
     await this.#world.until(() => process.hasEnded, Infinity);
   }
 
-  /** What `dynomite status` finds, besides that all machines run with `--insecure`. */
+  /** What `dynomite status` finds, besides that all machines run with `--insecure`, and servers without a file. */
   async status(): Promise<Finding[]> {
     if (this.node === undefined) return [{ level: "unknown", text: `${this} doesn't answer` }];
     return examine(await this.adminClient().getObject("/topology", topologyBody), []).filter(({ text }) =>
-      !text.startsWith("insecure=true")
+      !text.startsWith("insecure=true") && !text.includes("no append-only file")
     );
   }
   /** Runs `dynomite ...`, and interrupts it after `limitMs`. Returns its error, or undefined. */

@@ -24,7 +24,7 @@ export class Witnesses {
   /** The peer that has last shown that this replica has gone back in time, for the node log. */
   accuser: number | undefined;
   readonly #replica: WitnessedReplica;
-  /** This replica's number; -1 for a learner, or without a data file. */
+  /** This replica's number; -1 for a learner, or without a data file. A server stores no counts. */
   readonly #own: number;
   /** The count that peers may hear, because it is durable. */
   #told: number;
@@ -35,7 +35,7 @@ export class Witnesses {
 
   constructor(replica: WitnessedReplica) {
     const { log, node, replicaSet: { replicas }, peers } = this.#replica = replica;
-    this.#own = log.syncs === undefined ? -1 : replicas.indexOf(node.self);
+    this.#own = log.syncs === undefined || replica.datastore.deletesExpired ? -1 : replicas.indexOf(node.self);
     this.#told = this.#countOf(this.#own);
     this.#counted = { sync: 0, at: -Infinity, end: log.end, promised: log.promised };
     if (peers.length === 0 && log.state.isSuspended) log.update({ canVote: true, knowsPromises: true });

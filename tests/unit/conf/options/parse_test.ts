@@ -281,6 +281,10 @@ Deno.test("parseConf() accepts a remote server on the port of a listener on ever
 Deno.test("parseConf() reports options without effect", () => {
   const noticesOf = (text: string) => parseConf(text, "test.yml").notices.join("\n");
   assertStringIncludes(noticesOf(pool("data_store_sync: full")), "test.yml:4: data_store_sync: no effect");
+  const ofServer = (more: string) =>
+    noticesOf(`p: {listen: 127.0.0.1:8102, servers: 127.0.0.1:6379:1, data_store_sync: normal${more}}`);
+  assertEquals(ofServer(""), "");
+  assertStringIncludes(ofServer(", data_store: memcached"), "data_store_sync: no effect");
   assertStringIncludes(noticesOf(pool("read_repairs_enabled: true")), "must both be above dc_one");
   assertStringIncludes(noticesOf(pool("timeout: 0")), "timeout: 0 means unset, as in C Dynomite: the default, 5000,");
 });
