@@ -4,7 +4,7 @@ import type { Conf } from "../../conf/options/schema.ts";
 import { findDisagreements } from "../../core/admin/disagreements.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
-import type { SimAof } from "../support/sim_aof.ts";
+import type { Keep, SimAof } from "../support/sim_aof.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 /** Longer than the interval at which nodes check their servers. */
@@ -91,19 +91,19 @@ for (const crashesNodes of [true, false]) {
       await cluster.clock.run(3000);
       filesOf(cluster)[torn]!.isStalled = true;
       const client = await cluster.connect((torn + 1) % 3);
-      // A primary's record counts the deletions too, although they become no entries.
+      // The record also announces writes that change nothing.
       const deletions = crashesNodes ? [["DEL", "a"], ["DEL", "b"]] : [];
       const [reply] = await client.pipeline([["SET", "key", "value"], ...deletions]);
       assertEquals(reply!.text, "OK");
       client.close();
-      await losePower(cluster, crashesNodes, (count) => Math.min(count, 1));
+      await losePower(cluster, crashesNodes, (names) => Math.max(0, names.indexOf("set")));
       assertEquals(await cluster.call(0, "GET", "key"), "value", `node ${torn}`);
     }
   });
 }
 
 /** Restarts all servers with a part of what they haven't fsynced, and waits until the cluster is ready. */
-async function losePower(cluster: SimCluster, crashesNodes: boolean, keep: (count: number) => number): Promise<void> {
+async function losePower(cluster: SimCluster, crashesNodes: boolean, keep: Keep): Promise<void> {
   for (const server of cluster.servers) server.losePower(keep);
   if (crashesNodes) await Promise.all(cluster.nodes.map((_, i) => cluster.crash(i)));
   for (const file of filesOf(cluster)) Object.assign(file, { fsyncMs: 1, isStalled: false });
@@ -136,8 +136,7 @@ async function losePowerUnderLoad(
   await cluster.clock.until(() => acknowledged.length > 6);
   await cluster.clock.run(random.below(ms));
   stop();
-  // Often, a file ends just after a record.
-  await losePower(cluster, crashesNodes, (count) => random.below(Math.min(count, 3) + 1));
+  await losePower(cluster, crashesNodes, ({ length }) => random.below(length + 1));
   for (const client of clients) client.close();
   for (const key of acknowledged) assertEquals(await cluster.call(0, "GET", key), key, `seed ${seed}`);
 }

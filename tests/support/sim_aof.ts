@@ -5,6 +5,9 @@ import { sleep } from "../../core/system/clock.ts";
 import type { RespWriter } from "../../protocols/redis/wire/encode.ts";
 import type { SimClock } from "./sim_clock.ts";
 
+/** Gets the names of the commands that aren't fsynced, and returns how many of them survive. */
+export type Keep = (names: readonly string[]) => number;
+
 export class SimAof {
   readonly settings = new Map([["appendonly", "no"], ["appendfsync", "everysec"], ["no-appendfsync-on-rewrite", "no"]]);
   /** The commands that the server refuses, such as `config|set` or `waitaof`. */
@@ -51,9 +54,10 @@ export class SimAof {
     }
     if (writes === this.#writes) await this.fsync();
   }
-  /** Cuts the file. `keep` gets the number of commands that aren't fsynced. Returns what is left. */
-  losePower(keep: (count: number) => number): readonly Request[] {
-    this.#writes = this.#writes.slice(0, this.#synced + keep(this.#writes.length - this.#synced));
+  /** Cuts the file. Returns what is left. */
+  losePower(keep: Keep): readonly Request[] {
+    const unsynced = this.#writes.slice(this.#synced).map(([first]) => first!.command.name);
+    this.#writes = this.#writes.slice(0, this.#synced + keep(unsynced));
     this.#synced = this.#writes.length;
     return this.#writes.flat();
   }

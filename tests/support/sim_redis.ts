@@ -18,7 +18,7 @@ import { embeddedVersion } from "../../protocols/redis/wire/datastore_version.ts
 import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { isInteger } from "../../protocols/redis/wire/integers.ts";
 import type { MemoryNetwork } from "./memory_transport.ts";
-import { SimAof } from "./sim_aof.ts";
+import { type Keep, SimAof } from "./sim_aof.ts";
 import type { SimClock } from "./sim_clock.ts";
 
 interface Refusal {
@@ -123,7 +123,7 @@ export class SimRedis {
   }
 
   /** Stops the server, and leaves it with the data of its append-only file. See `SimAof.losePower`. */
-  losePower(keep: (count: number) => number): void {
+  losePower(keep: Keep): void {
     this.stop();
     for (const request of [resolvedRequest(this.#protocol.table, ["FLUSHALL"]), ...this.aof.losePower(keep)]) {
       this.#executor.execute(request, ReplyFormat.Resp2, new ByteWriter());
