@@ -82,7 +82,9 @@ export class StoredMap {
   update(): void {
     const { ring: { latest: latestTopology }, dataStore: { up, sessions = 0 } } = this.#node;
     const hasCompany = latestTopology.nodes.length > 1 || this.#node.logs.routing.topology.nodes.length > 1;
-    if (this.#use === "yes" || hasCompany) void this.keeper.check();
+    // A lone node begins a log for a feed, which needs a stored configuration too.
+    const hasOwnLog = this.keeper.hasLoneData && this.#node.logs.routing.isAgreed;
+    if (this.#use === "yes" || hasCompany || hasOwnLog) void this.keeper.check();
     else if (up && sessions > 0) void this.#findUse();
     this.#restoreSettings();
   }

@@ -120,6 +120,8 @@ type State =
   | { readonly name: "refused"; readonly reason: string; readonly map: ClusterMap | undefined };
 
 export class ClusterMapManager {
+  /** True if `hasOwnMap` has found that the data has never been shared with another node. */
+  hasLoneData = false;
   readonly #options: MapOptions;
   readonly #parts: MapParts;
   #state: State = { name: "unread" };
@@ -201,6 +203,7 @@ export class ClusterMapManager {
     const store = this.#parts.datastore?.mapStore;
     const bytes = isOrdered && store !== undefined ? await store.read(true) : NO_BYTES;
     const map = bytes && readMap(bytes);
+    this.hasLoneData = bytes?.length === 0 || (map !== undefined && map.members.length <= 1);
     if (map === undefined) return bytes && false;
     return map.node.address === own.address && map.members.length > 1 && findMismatch(map, own) === undefined;
   }
