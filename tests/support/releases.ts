@@ -6,8 +6,6 @@ import { isInstalled, LOOPBACK_ADDRESSES, testWith } from "./real_servers.ts";
 export const PREVIOUS_RELEASE = "9eac2d6a";
 /** The commit of a release that can't run beside this one. */
 export const TOO_OLD_RELEASE = "69919bd2";
-/** The commit of 0.5.0, the last release without a cluster version. */
-export const RELEASE_0_5 = "2f73d507";
 
 const root = new URL("../../", import.meta.url).pathname;
 
