@@ -117,7 +117,7 @@ dyn_o_mite:
   # with host and standalone_port, and otherwise 15.
   #databases: auto
 
-  # When the embedded engine fsyncs its data file, like appendfsync in Redis. With full, a write is
+  # When the data file, or the append-only file of a Redis server, is fsynced. With full, a write is
   # acknowledged when it is fsynced, at dc_quorum by a majority. normal can lose the last second's
   # writes when several machines lose power, or the only one. off can lose more.
   #data_store_sync: full

@@ -142,9 +142,9 @@ export type Conf = {
    */
   readonly databases: number;
   /**
-   * `data_store_sync`: When the embedded engine fsyncs its data file, like appendfsync in Redis. With full, a write
-   * is acknowledged when it is fsynced, at dc_quorum by a majority. normal can lose the last second's writes when several
-   * machines lose power, or the only one. off can lose more.
+   * `data_store_sync`: When the data file, or the append-only file of a Redis server, is fsynced. With full, a write
+   * is acknowledged when it is fsynced, at dc_quorum by a majority. normal can lose the last second's writes when
+   * several machines lose power, or the only one. off can lose more.
    */
   readonly dataStoreSync: "full" | "normal" | "off";
   /**
