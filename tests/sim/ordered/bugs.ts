@@ -27,6 +27,11 @@ const quorumStorm: Partial<Settings> = {
 };
 const slowStorm: Partial<Settings> = { ...quorumStorm, hasSlowClients: true };
 const powerFailures: Partial<Settings> = { ...quorumStorm, isStorm: false, syncsInBackground: true };
+const reverseTimes: Edit = [
+  "log/key_changes.ts",
+  "function isNewer(a: Time, b: Time)",
+  "function isNewer(b: Time, a: Time)",
+];
 const datastoreFaults: Partial<Settings> = { storage: "datastore", faults: "datastores" };
 const journalFaults: Partial<Settings> = {
   storage: "datastore",
@@ -653,6 +658,20 @@ export const bugs: readonly LogBug[] = [
     edits: [["replica/datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
   },
   {
+    name: "prefer-old-overwrite",
+    description: "an older overwrite replaces one that is in the archive",
+    script: "old-overwrite-meets-an-archived-one",
+    check: "replicas-differ",
+    edits: [reverseTimes],
+  },
+  {
+    name: "prefer-old-copy",
+    description: "a third datacenter's old copy counts as the later value",
+    script: "third-datacenter-has-an-old-copy",
+    check: "replicas-differ",
+    edits: [reverseTimes],
+  },
+  {
     name: "take-incomplete-snapshot",
     description: "a datacenter takes a snapshot that lacks an entry which has left its log",
     script: "snapshot-lacks-a-dropped-entry",
@@ -743,6 +762,14 @@ export const bugs: readonly LogBug[] = [
     script: "power-fails-before-a-follower-has-fsynced",
     check: "stale-read",
     edits: [["replica/follower/follower.ts", "log.awaitsSyncs ? log.durableEnd", "log.awaitsSyncs ? log.end"]],
+    settings: powerFailures,
+  },
+  {
+    name: "wait-for-own-disk",
+    description: "a write that two followers have fsynced waits for the disk of the primary",
+    script: "followers-commit-without-the-disk-of-the-primary",
+    check: "unavailable",
+    edits: [["replica/primary/followers.ts", "let votes = log.canVote", "if (!isDurable) return false; $&"]],
     settings: powerFailures,
   },
   {
