@@ -100,7 +100,7 @@ Deno.test("a replica continues in a file of version 1, which commit c16e47e7 wro
     assertEquals([entriesOf(test), test.contents()], [entries, expected.contents()]);
   }));
 
-Deno.test("a file that commit 56150d35 closed keeps its vote, unless it is put back over a later one", () =>
+Deno.test("a file that commit 56150d35 closed votes on its peers' word, unless it replaces a later one", () =>
   inFolder(async (path) => {
     const restore = async () => {
       const fixture = await Deno.open(new URL("../fixtures/unsealed_node.db.gz", import.meta.url));
@@ -109,15 +109,16 @@ Deno.test("a file that commit 56150d35 closed keeps its vote, unless it is put b
     const start = async () => {
       await using test = new TestReplica(new SimClock(), path);
       const { state, entries } = test.replica.load(new TestPosition())!;
-      const found = [test.read("GET", "a").split("\r\n")[1], state.canVote, test.engine.file!.logs.isMapDurable];
+      const vote = state.canVote ? "kept" : state.isSuspended ? "suspended" : "lost";
+      const found = [test.read("GET", "a").split("\r\n")[1], vote, test.engine.file!.logs.isMapDurable];
       logWrites(test, entries.length, [["SET", "a", "2"]]);
       test.engine.commit();
       return found;
     };
     await restore();
-    assertEquals([await start(), await start()], [["1", true, true], ["2", true, true]]);
+    assertEquals([await start(), await start()], [["1", "suspended", true], ["2", "suspended", true]]);
     await restore();
-    assertEquals(await start(), ["1", false, false]);
+    assertEquals(await start(), ["1", "lost", false]);
   }));
 
 Deno.test("a file that commit e9b09821 wrote opens whole, but doesn't prove that its replica has forgotten nothing", () =>
