@@ -1,5 +1,5 @@
 /** Segments begin and are deleted without blocking on the disk, and the process can end at any point of that. */
-import { assert, assertEquals, assertGreater, assertThrows } from "@std/assert";
+import { assert, assertArrayIncludes, assertEquals, assertGreater, assertThrows } from "@std/assert";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { ChangeBuffer } from "../../core/storage/embedded/file/change_buffer.ts";
 import { DataFile } from "../../core/storage/embedded/file/data_file.ts";
@@ -14,12 +14,12 @@ function open({ files }: SimDisk) {
   const buffer = new ChangeBuffer();
   const file = new DataFile(files, PATH, "normal", buffer);
   const texts: string[] = [];
-  file.loader.load((bytes, start, end) => void texts.push(decode(bytes.subarray(start, end))));
+  const cutBytes = file.loader.load((bytes, start, end) => void texts.push(decode(bytes.subarray(start, end))));
   const write = () => {
     buffer.out.copy(encode(texts[texts.length] = `batch ${texts.length}`));
     file.writer.commit();
   };
-  return { file, texts, write, provenance: file.loader.checkSeal() };
+  return { file, texts, write, cutBytes, provenance: file.loader.checkSeal() };
 }
 
 /** A sealed file with an unsynced batch. Its background fsyncs end only with `endFlush`. */
@@ -79,7 +79,9 @@ Deno.test("DataFile has no gap in its writes after a power failure during a rota
   for await (const { disk, texts } of interruptedRotations()) {
     for (let i = 0; i < 50; i++) {
       const found = open(disk.afterPowerFailure());
-      assertEquals([found.texts, found.provenance], [texts.slice(0, Math.max(1, found.texts.length)), "flushed"]);
+      assertEquals(found.texts, texts.slice(0, Math.max(1, found.texts.length)));
+      // A torn batch can't be told from an fsynced one that was damaged later.
+      assertArrayIncludes(found.cutBytes > 0 ? ["flushed", "outdated"] : ["flushed"], [found.provenance]);
     }
   }
 });

@@ -99,7 +99,11 @@ export const bugs: readonly LogBug[] = [
     description: "the primary counts its own vote twice",
     script: "isolated-primary-gets-a-write",
     check: "lost-write",
-    edits: [["replica/primary/followers.ts", "log.canVote && log.promised <= log.epoch.epoch ? 1 : 0", "2"]],
+    edits: [[
+      "replica/primary/followers.ts",
+      "log.canVote && log.promised <= log.epoch.epoch && isDurable ? 1 : 0",
+      "2",
+    ]],
   },
   {
     name: "replace-live-primary",
@@ -134,7 +138,7 @@ export const bugs: readonly LogBug[] = [
     script: "ack-arrives-after-a-handover",
     check: "lost-write",
     edits: [
-      ["replica/primary/followers.ts", " && log.promised <= log.epoch.epoch ?", " ?"],
+      ["replica/primary/followers.ts", " && log.promised <= log.epoch.epoch &&", " &&"],
       ["replica/follower/election.ts", "this.#handOver();\n    this.#notBefore +=", "this.#notBefore +="],
     ],
     settings: slowStorm,
