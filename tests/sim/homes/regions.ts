@@ -4,7 +4,7 @@ import type { Settings } from "../../../conf/options/settings.ts";
 import { type HomeOutcome, keysOfRule } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
-import { type Layout, type ViolationKind, World } from "../operator/world.ts";
+import { type Layout, type ViolationKind, type Volume, World } from "../operator/world.ts";
 
 /** Between datacenters. */
 export const ROUND_TRIP_MS = 60;
@@ -14,19 +14,29 @@ export interface RegionOptions {
   readonly nodes?: Readonly<Record<string, number>>;
   readonly store?: Layout["store"];
   readonly flags?: Settings;
+  /** For tests of the longest wait. By default, folders are so slow that a write waits 150 ms for a new segment. */
+  readonly fsyncMs?: number;
 }
 
 export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   readonly #flags: Settings;
+  readonly #fsyncMs: number | undefined;
 
-  constructor({ store = "file", flags = {} }: RegionOptions, seed = 1, print?: (line: string) => void) {
+  constructor({ store = "file", flags = {}, fsyncMs }: RegionOptions, seed = 1, print?: (line: string) => void) {
     super({ copies: 3, nodes: 3, store, commands: "same" }, seed, print, 0.25);
     this.#flags = flags;
+    this.#fsyncMs = fsyncMs;
     const datacenterOf = (host: string) => this.find(host)?.flags.datacenter;
     this.network.delayBetween = (from, to) => {
       const [a, b] = [datacenterOf(from), datacenterOf(to)];
       return a === undefined || b === undefined || a === b ? undefined : ROUND_TRIP_MS / 2;
     };
+  }
+
+  override createVolume(): Volume {
+    const [volume, ms] = [super.createVolume(), this.#fsyncMs];
+    if (ms !== undefined) Object.assign(volume.store, { flushMs: { file: ms, folder: ms } });
+    return volume;
   }
 
   in(datacenter: string): Machine[] {

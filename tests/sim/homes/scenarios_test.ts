@@ -72,20 +72,24 @@ for (const [layout, nodes] of Object.entries(layouts)) {
     }
   });
 
-  testInRegions(`planned moves lose nothing, and fail no request (${layout})`, { nodes }, async (world) => {
-    const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
-    await world.mustHome(eu, "prefix n", "eu");
-    const [stop, stopOthers] = [count(world, "n", world.machines), count(world, "other", world.in("us"))];
-    for (const [machine, home] of [[eu, "us"], [eu, "eu"], [us, "us"], [us, "eu"]] as const) {
-      await world.sleep(500);
-      await world.mustHome(machine, "prefix n", home);
-    }
-    const [moved, others] = [await stop(), await stopOthers()];
-    // The request itself takes one more.
-    assertLess(moved.roundTripsMax, 3.6);
-    assertLess(others.roundTripsMax, 0.2);
-    await assertEverywhere(world, "GET n", String(moved.count));
-  });
+  testInRegions(
+    `planned moves lose nothing, and fail no request (${layout})`,
+    { nodes, fsyncMs: 0.5 },
+    async (world) => {
+      const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+      await world.mustHome(eu, "prefix n", "eu");
+      const [stop, stopOthers] = [count(world, "n", world.machines), count(world, "other", world.in("us"))];
+      for (const [machine, home] of [[eu, "us"], [eu, "eu"], [us, "us"], [us, "eu"]] as const) {
+        await world.sleep(500);
+        await world.mustHome(machine, "prefix n", home);
+      }
+      const [moved, others] = [await stop(), await stopOthers()];
+      // The request itself takes one more.
+      assertLess(moved.roundTripsMax, 3.6);
+      assertLess(others.roundTripsMax, 0.2);
+      await assertEverywhere(world, "GET n", String(moved.count));
+    },
+  );
 
   testInRegions(`blocked clients follow a move, and watches abort (${layout})`, { nodes }, async (world) => {
     const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
