@@ -2,7 +2,7 @@
 import { XMLParser } from "fast-xml-parser";
 import { decode } from "../../lib/bytes.ts";
 
-// Names must stay as they are, also if they look like numbers or end with a space. `htmlEntities` resolves `&#13;`.
+// Keep names unchanged, even if they look like numbers or end with a space. `htmlEntities` resolves `&#13;`.
 const parser = new XMLParser({ parseTagValue: false, trimValues: false, htmlEntities: true, isArray: () => true });
 
 /** The texts of the elements without children, by their name. It is empty if a gateway has sent something else. */

@@ -80,7 +80,7 @@ export interface StateParts {
   isAllowed(): boolean;
   /** True if a member is known to lack the state, because of its release or its kind of replication. */
   hasMemberWithout(): boolean;
-  /** Resolves with true when what `settings.write` has accepted is stored. */
+  /** Resolves to true once the changes that `settings.write` accepted are stored. */
   flush(): Promise<boolean> | boolean;
   readonly datastore: Pick<Replica, "send" | "up"> & {
     readonly keyCount?: unknown;

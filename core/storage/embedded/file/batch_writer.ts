@@ -75,7 +75,7 @@ export class BatchWriter {
   get isDurable(): boolean {
     return this.#synchronous === "full";
   }
-  /** True if `commit` itself has to wait for the fsync, because nobody would hear of its end. */
+  /** True if `commit` must wait for the fsync, because there is no `syncs.onEnd` to report its completion. */
   get isBlocking(): boolean {
     return this.isDurable && this.syncs.onEnd === undefined;
   }

@@ -1,9 +1,9 @@
 /**
  * One segment of the data file, in the format of segment_format.ts. All that is read from it is checked first.
  *
- * The header, each batch and the head of the hole record how much of the file was fsynced when they were written. So startup can tell the two
- * reasons for an invalid batch apart. If its offset was fsynced, the file is damaged. Otherwise the process or the
- * machine has stopped before the batch was complete, and the rest of the file is cut off.
+ * The header, each batch and the head of the hole record how much of the file was fsynced when they were written. So
+ * startup can tell the two reasons for an invalid batch apart. If its offset was fsynced, the file is damaged. Otherwise
+ * the process or the machine has stopped before the batch was complete, and the rest of the file is cut off.
  *
  * Most of the time for writing a large batch goes into mapping the pages of the system's cache. That can be done
  * beforehand in steps, by writing zeros, the "hole", at the end of the file. Reading a sparse range would map small
