@@ -86,6 +86,38 @@ Deno.test("DataFile has no gap in its writes after a power failure during a rota
   }
 });
 
+Deno.test("a write to a new segment is durable after one fsync of the folder", async () => {
+  const { disk, file, texts, write } = create();
+  const waiting: { readonly isFolder: boolean; readonly resolve: () => void }[] = [];
+  disk.delay = (isFolder = false) => new Promise((resolve) => waiting.push({ isFolder, resolve }));
+  /** Ends the fsyncs of files, and `folders` of the folder. */
+  const endFlushes = async (folders: number) => {
+    for (await settled();; await settled()) {
+      const index = waiting.findIndex(({ isFolder }) => !isFolder || folders-- > 0);
+      if (index < 0) return;
+      waiting.splice(index, 1)[0]!.resolve();
+    }
+  };
+  const writeDurably = () => {
+    write();
+    const state = { isSynced: false };
+    void file.writer.syncs.request().then((isSynced) => state.isSynced = isSynced);
+    return state;
+  };
+  file.rotation.beginSegment();
+  let last = writeDurably();
+  await endFlushes(0);
+  assertEquals(last.isSynced, false);
+  for (; file.rotation.isBusy; last = writeDurably()) {
+    await endFlushes(1);
+    assertEquals(last.isSynced, true);
+    for (let i = 0; i < 50; i++) {
+      const found = open(disk.afterPowerFailure());
+      assertEquals([found.texts, found.provenance], [texts, "flushed"]);
+    }
+  }
+});
+
 Deno.test("BatchWriter.flushTick() completes a rotation", async () => {
   for await (const { disk, file, texts, write } of interruptedRotations()) {
     file.writer.flushTick();

@@ -14,7 +14,7 @@ export interface RegionOptions {
   readonly nodes?: Readonly<Record<string, number>>;
   readonly store?: Layout["store"];
   readonly flags?: Settings;
-  /** For tests of the longest wait. By default, folders are so slow that a write waits 150 ms for a new segment. */
+  /** For tests of the longest wait. By default, folders are so slow that a write waits 50 ms for a new segment. */
   readonly fsyncMs?: number;
 }
 

@@ -23,12 +23,20 @@ export class OrderedSteps {
   #steps: FileStep[] = [];
   /** The fsync of the first step, while it runs in the background and its result is wanted. */
   #running: Promise<void> | undefined;
+  /** The number of steps at the end that `whenDone` doesn't wait for. */
+  #trailing = 0;
 
   get isEmpty(): boolean {
     return this.#steps.length === 0;
   }
   add(...steps: readonly FileStep[]): void {
     this.#steps.push(...steps);
+    this.#trailing = 0;
+  }
+  /** Adds steps that the durability of a write doesn't depend on. */
+  addTrailing(...steps: readonly FileStep[]): void {
+    this.#steps.push(...steps);
+    this.#trailing += steps.length;
   }
   /** Runs all steps now. Throws if one fails. */
   finish(): void {
@@ -52,9 +60,9 @@ export class OrderedSteps {
       }
     }
   }
-  /** Resolves when no step is left. Rejects if one fails. */
+  /** Resolves when at most trailing steps are left. Rejects if one fails. */
   async whenDone(): Promise<void> {
-    while (this.#steps.length > 0) await (this.#running ?? this.runInBackground());
+    while (this.#steps.length > this.#trailing) await (this.#running ?? this.runInBackground());
   }
   cancel(): void {
     this.#running = undefined;

@@ -104,7 +104,7 @@ export class Rotation {
   /** Plans the steps that give the last two segments their names. */
   planRotation(): void {
     const [former, last] = [this.#segments.all.at(-2)!, this.#segments.last];
-    const renaming = renamingSteps(this.#files, this.#path, () => {
+    const [syncFolder, ...renaming] = renamingSteps(this.#files, this.#path, () => {
       assert(former.synced >= former.size, "a segment is fsynced before its successor takes its name");
       // It may have been deleted.
       if (former.exists()) giveNumber(this.#files, former);
@@ -112,7 +112,9 @@ export class Rotation {
       last.rename(this.#path);
       this.#seal.renew(last);
     });
-    this.#steps.add(former, last, ...renaming, this.#seal);
+    this.#steps.add(former, last, syncFolder);
+    // From here on, the next start finds the new segment under either name.
+    this.#steps.addTrailing(...renaming, this.#seal);
   }
 
   /**

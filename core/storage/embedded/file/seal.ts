@@ -25,7 +25,7 @@ import type { Segment } from "./segment.ts";
 /** What a seal describes: a segment, or the result of `joined`. */
 export type Sealed = Pick<Segment, "number" | "size" | "synced" | "status">;
 
-/** Counts `node.db.next` as unsynced bytes of the former segment, because a power failure may still remove it. */
+/** Counts `node.db.next` as unsynced bytes of the former segment, because its name may not be on the disk yet. */
 export function joined({ number, size, synced, status }: Sealed, next: Pick<Sealed, "size" | "status">): Sealed {
   const { changedAt, size: nextBytes } = next.status;
   return { number, size: size + next.size, synced, status: { id: status.id, size: size + nextBytes, changedAt } };

@@ -5,7 +5,8 @@
  * of the former segment: then the new one is discarded, like any writes after a lost one.
  *
  * The folder is fsynced after each of these steps, because a power failure could keep a later step and undo an earlier
- * one. A deleted segment may come back: the header of the last one says that it isn't needed.
+ * one. A write to the new segment waits only for the first of these fsyncs. A deleted segment may come back: the header
+ * of the last one says that it isn't needed.
  *
  * That header also says which numbers are needed. Other files can have such names, for example `node.db.20261231`. They
  * are never loaded or deleted. If a segment needs the name of one, that file is renamed to `NAME-foreign`.
@@ -92,13 +93,13 @@ function awaitsName(files: FileSystem, path: string): boolean {
 export function takeName(files: FileSystem, segment: Segment, path: string, renameFormer: () => void): void {
   renamingSteps(files, path, renameFormer, () => segment.rename(path)).forEach(runStep);
 }
-/** The steps of `takeName`. */
+/** The steps of `takeName`. The first one makes the segment's present name durable. */
 export function renamingSteps(
   files: FileSystem,
   path: string,
   renameFormer: () => void,
   renameNew: () => void,
-): FileStep[] {
+): [FileStep, ...FileStep[]] {
   const folder = folderOf(files, dirname(path));
   return [folder, renameFormer, folder, () => moveForeign(files, path), renameNew, folder];
 }
