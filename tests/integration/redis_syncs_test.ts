@@ -2,15 +2,7 @@
 import { assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { until } from "../support/program.ts";
-import {
-  type RealServer,
-  REDIS_7_0,
-  REDIS_8_8,
-  type RedisOptions,
-  REFERENCE,
-  startRedis,
-  testWith,
-} from "../support/real_servers.ts";
+import { type RealServer, type RedisOptions, REFERENCE, startRedis, testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startRacks } from "../support/test_node.ts";
 
@@ -38,26 +30,35 @@ async function start(stack: AsyncDisposableStack, options: RedisOptions, ...rule
   return { client: stack.use(await RespClient.connect(nodes[0]!.port)), admins, onAll, settingOf, status };
 }
 
-testWith([REFERENCE], "a write isn't acknowledged before a majority of the servers has fsynced it", async () => {
-  await using stack = new AsyncDisposableStack();
-  const { client, admins, onAll, status } = await start(stack, REDIS_8_8, "-config");
-  await onAll("CONFIG", "SET", "appendfsync", "always");
-  await until("the cluster serves", async () => (await client.call("SET", "key", "old")).text === "OK");
-  await onAll("CONFIG", "SET", "appendfsync", "no");
-  await admins[0]!.call("CONFIG", "SET", "appendfsync", "always");
+for (const program of [REFERENCE, "valkey-server"]) {
+  testWith(
+    [program],
+    `a write isn't acknowledged before a majority of the servers has fsynced it (${program})`,
+    async () => {
+      await using stack = new AsyncDisposableStack();
+      const { client, admins, onAll, status } = await start(stack, { program }, "-config");
+      await onAll("CONFIG", "SET", "appendfsync", "always");
+      await until("the cluster serves", async () => (await client.call("SET", "key", "old")).text === "OK");
+      await onAll("CONFIG", "SET", "appendfsync", "no");
+      await admins[0]!.call("CONFIG", "SET", "appendfsync", "always");
 
-  let isAnswered = false;
-  const reply = client.call("SET", "key", "new").finally(() => isAnswered = true);
-  await until("all servers have it", async () => (await onAll("GET", "key")).every(({ text }) => text === "new"));
-  await until("status names the servers", async () => /servers of [^"]* have slow or rare fsyncs/.test(await status()));
-  assertEquals(isAnswered, false);
-  await admins[1]!.call("CONFIG", "SET", "appendfsync", "always");
-  assertEquals((await reply).text, "OK");
-});
+      let isAnswered = false;
+      const reply = client.call("SET", "key", "new").finally(() => isAnswered = true);
+      await until("all servers have it", async () => (await onAll("GET", "key")).every(({ text }) => text === "new"));
+      await until(
+        "status names the servers",
+        async () => /servers of [^"]* have slow or rare fsyncs/.test(await status()),
+      );
+      assertEquals(isAnswered, false);
+      await admins[1]!.call("CONFIG", "SET", "appendfsync", "always");
+      assertEquals((await reply).text, "OK");
+    },
+  );
+}
 
 testWith(["redis-server"], "nodes make their servers fsync, and status names those without a file", async () => {
   await using stack = new AsyncDisposableStack();
-  const { client, admins, settingOf, status } = await start(stack, REDIS_7_0);
+  const { client, admins, settingOf, status } = await start(stack, {});
   await until("the cluster serves", async () => (await client.call("SET", "key", 1)).text === "OK");
   await until("all servers fsync", async () => (await settingOf("appendfsync")).every((value) => value === "always"));
   assertEquals(await settingOf("no-appendfsync-on-rewrite"), ["no", "no", "no"]);
