@@ -6,10 +6,12 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import type { Keep, SimAof } from "../support/sim_aof.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
+import type { SimRedis } from "../support/sim_redis.ts";
 
 /** Longer than the interval at which nodes check their servers. */
 const CHECK_MS = 6000;
 const NO_CONFIG = ["config|get", "config|set"];
+const WHOLE_FILE_LOST: Keep = () => -Infinity;
 
 interface Setup {
   readonly settings?: Readonly<Record<string, string>>;
@@ -101,6 +103,27 @@ for (const crashesNodes of [true, false]) {
     }
   });
 }
+
+Deno.test("a replica counts after a full resync only when its record is fsynced", async () => {
+  await using cluster = await start({ denied: NO_CONFIG, settings: { appendfsync: "always" } });
+  const primary = cluster.nodes.findIndex(({ running }) => running.node.logs.status.replicas[0]!.isPrimary);
+  const [resynced, lagging] = [1, 2].map((i) => cluster.servers[(primary + i) % 3]!) as [SimRedis, SimRedis];
+  assertEquals(await cluster.call(primary, "SET", "key", "old"), "OK");
+  await cluster.clock.run(1000);
+  lagging.aof.settings.set("appendfsync", "no");
+  resynced.losePower(WHOLE_FILE_LOST);
+  resynced.aof.fsyncMs = 20;
+  cluster.clock.after(50, () => resynced.start());
+  const client = await cluster.connect(primary);
+  assertEquals((await client.pipeline([["SET", "key", "new"]]))[0]!.text, "OK");
+  client.close();
+
+  // What a majority has fsynced survives the loss of one disk.
+  cluster.servers[primary]!.losePower(WHOLE_FILE_LOST);
+  lagging.aof.settings.set("appendfsync", "always");
+  await losePower(cluster, false, () => 0);
+  assertEquals(await cluster.call(0, "GET", "key"), "new");
+});
 
 /** Restarts all servers with a part of what they haven't fsynced, and waits until the cluster is ready. */
 async function losePower(cluster: SimCluster, crashesNodes: boolean, keep: Keep): Promise<void> {

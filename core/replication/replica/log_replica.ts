@@ -184,6 +184,7 @@ export class LogReplica implements SharedReplica {
   /** Called when the datastore may have finished an fsync. */
   synced(): void {
     const { durableEnd, awaitsSyncs } = this.log;
+    if (!this.isPrimary && this.follower.isAckDue) this.scheduleFlush();
     if (durableEnd === this.#durableEnd || !awaitsSyncs) return;
     this.#durableEnd = durableEnd;
     if (this.isPrimary) this.primary.onProgress();

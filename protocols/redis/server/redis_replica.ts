@@ -28,6 +28,7 @@ import {
   type KeyRange,
   type LogPosition,
   type ReplicaDatastore,
+  type ReplicaState,
   type StoredReplica,
   type WatchFilter,
   type WrittenKey,
@@ -113,6 +114,7 @@ class ServerError extends Error {}
 export class RedisReplica extends SequentialReplica implements ReplicaDatastore, CallOwner, ScriptReplica, ReplySink {
   readonly deletesExpired = true;
   watched: WatchFilter | undefined;
+  stateSync = 0;
   readonly parts: RedisReplicaParts;
   readonly #range: KeyRange;
   readonly #parser: RequestParser;
@@ -809,7 +811,8 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
     // The replica must not offer entries whose writes are lost, because others may have fsynced them.
     return stored && this.syncs.followReplies ? { ...stored, isLatest: false } : stored;
   }
-  saveState(): void {
+  saveState(_state: ReplicaState, isUrgent = false): void {
+    if (isUrgent) this.stateSync = this.syncs.next;
     this.parts.journal.logChanged(this.#range.replicaSet);
   }
   /** Retains the entry if entries are being kept. It is written with the journal's next record. */

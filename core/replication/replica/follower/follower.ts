@@ -295,13 +295,19 @@ export class Follower {
     this.#awaitedEnd = this.#replica.log.end;
     this.#replica.scheduleFlush();
   }
+  /** True if an acknowledgement hasn't been sent yet, for example because it waits for an fsync. */
+  get isAckDue(): boolean {
+    return this.#ackIsDue;
+  }
   flush(): void {
     const replica = this.#replica;
     const { log, role: { joinedEpoch }, known, round } = replica;
     const { end } = this;
     const hasProgress = end > this.#acknowledgedEnd && this.#awaitedEnd > this.#acknowledgedEnd;
     if (!this.#ackIsDue && !hasProgress) return;
-    this.#ackIsDue = false;
+    // Durable entries count only together with the state that says which epoch they are of, and that no key is missing.
+    this.#ackIsDue = log.isStatePending;
+    if (this.#ackIsDue) return;
     this.#hasUnacknowledged = end < log.end;
     this.#acknowledgedEnd = end;
     if (joinedEpoch < 0 || known.peer === undefined) return;
