@@ -272,8 +272,9 @@ dyn_o_mite:
   # lower it to share the node more evenly.
   #max_client_pending: 4096
 
-  # Under heavy load, requests wait up to about 1 ms to share messages and file writes. That raises
-  # the peak throughput, but also the median latency. With host, the default is true.
+  # Under heavy load, requests wait up to about 1 ms to share messages and file writes, and writes up
+  # to 15 ms to share an fsync. That raises the peak throughput, but can raise the latency. With host,
+  # the default is true.
   #coalesce_requests: false
 
   # Unanswered requests on one connection to a server or peer; more fail as overloaded. Raise it to

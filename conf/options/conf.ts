@@ -338,8 +338,9 @@ export type Conf = {
    */
   readonly maxClientPending: number;
   /**
-   * `coalesce_requests`: Under heavy load, requests wait up to about 1 ms to share messages and file writes. That
-   * raises the peak throughput, but also the median latency. With host, the default is true.
+   * `coalesce_requests`: Under heavy load, requests wait up to about 1 ms to share messages and file writes, and
+   * writes up to 15 ms to share an fsync. That raises the peak throughput, but can raise the latency. With host, the
+   * default is true.
    */
   readonly coalesceRequests: boolean;
   /**

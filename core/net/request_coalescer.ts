@@ -66,6 +66,13 @@ export class RequestCoalescer {
     if (lastAt < this.#periodStart) this.#clients++;
   }
 
+  /** Forgets the load, so that nothing waits for a period. */
+  restart(): void {
+    this.#periodStart = this.#tick.now;
+    this.#reads = this.#clients = this.#batchSize = 0;
+    this.#batch?.begin();
+  }
+
   /** Settles when a client's new requests may begin; undefined if they needn't wait. `lastAt`: as for `count`. */
   join(lastAt: number): Promise<void> | undefined {
     if (this.#batchSize === 0 || this.#tick.now - lastAt > PERIOD_MS) return undefined;

@@ -48,6 +48,8 @@ export class Ports {
   /** The connections of clients and of peers; undefined until their port is served. */
   clients: ClientListener | undefined;
   peers: ClientListener | undefined;
+  /** Undefined without `coalesce_requests`, and until the client port is served. */
+  coalescer: RequestCoalescer | undefined;
   isStopping = false;
   readonly #node: PortsNode;
   #clientPort: ClientPort | undefined;
@@ -66,7 +68,9 @@ export class Ports {
     this.peers = this.#peerListener && servePeers(this.#node, this.#peerListener);
   }
   serveClients(): void {
-    this.clients = serveClients(this.#node, this.#clientPort!.listener);
+    const { options, clock, parts: { tick } } = this.#node;
+    if (options.coalesceRequests) this.coalescer = new RequestCoalescer(clock, tick);
+    this.clients = serveClients(this.#node, this.#clientPort!.listener, this.coalescer);
   }
   /** Closes the ports that aren't served yet, after a failed start. */
   unbind(): void {
@@ -121,7 +125,7 @@ async function bindClients({ options, parts }: PortsNode): Promise<ClientPort> {
   return { listener: listeners.length === 1 ? listeners[0]! : new JoinedListener(listeners), addresses };
 }
 
-function serveClients(node: PortsNode, listener: Listener): ClientListener {
+function serveClients(node: PortsNode, listener: Listener, coalescer: RequestCoalescer | undefined): ClientListener {
   const { commandStats, slowLog, hotKeys, stats, measures } = node.metrics;
   const { maxRequestBytes, clientPendingMax: pendingMax } = node.options;
   const { workers } = node;
@@ -129,7 +133,7 @@ function serveClients(node: PortsNode, listener: Listener): ClientListener {
   const limits = { kind: "client", connectionsMax, pendingMax, idOf: clientIds(node) } as const;
   const requestStats = { protocol: node.parts.protocol, commandStats, slowLog, hotKeys };
   const createRole = (ends: Ends) => clientRole(requestStats, node, { maxRequestBytes }, ends);
-  return serve(node, listener, limits, createRole, stats, measures.clients);
+  return serve(node, listener, limits, createRole, stats, measures.clients, coalescer);
 }
 
 function servePeers(node: PortsNode, listener: Listener): ClientListener {
@@ -161,6 +165,7 @@ function serve(
   createRole: (ends: Ends) => InboundRole,
   stats: Stats,
   measures: InboundMeasures,
+  coalescer?: RequestCoalescer,
 ): ClientListener {
   const { coordinator, parts: nodeParts } = node;
   const { protocol, tick, backpressure } = nodeParts;
@@ -170,8 +175,6 @@ function serve(
   const hasClusterPort = options.kind === "client" && (node.options.redisCluster?.portOffset ?? 0) > 0;
   const sink = hasClusterPort ? node.clusterClients! : coordinator;
   const dataStore = options.kind === "client" ? node.dataStore : undefined;
-  const coalesces = options.kind === "client" && node.options.coalesceRequests;
-  const coalescer = coalesces ? new RequestCoalescer(node.clock, tick) : undefined;
   const parts = { protocol, createRole, sink, dataStore, coalescer, node, tick, backpressure, stats, replies };
   const large = {
     prepareLarge: options.kind === "client" ? prepareLarge.bind(undefined, node) : undefined,

@@ -53,7 +53,7 @@ export interface ReplicationOwner {
   readonly contention: UseWatcher;
   readonly gate: RequestGate;
   readonly ring: { reroute(): void };
-  readonly ports: { inboundPeers(): readonly unknown[] };
+  readonly ports: { readonly coalescer: { restart(): void } | undefined; inboundPeers(): readonly unknown[] };
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
@@ -134,6 +134,7 @@ export function createReplication(
     partitioner,
     sampler: owner.autoGrouping.sampler,
     uses: owner.contention,
+    coalescer: options.coalesceRequests ? { restart: () => owner.ports.coalescer?.restart() } : undefined,
     onBusy: (busy) => void (backpressure.busyLink = busy),
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
     isContacted: () => owner.ports.inboundPeers().length > 0,

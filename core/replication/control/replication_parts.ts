@@ -11,7 +11,7 @@ import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import type { Partitioner } from "../../ring/partitioner.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
 import type { ClusterMapManager } from "../membership/cluster_map_manager.ts";
-import type { KeySampler } from "../replica/base/log_node.ts";
+import type { KeySampler, LogNode } from "../replica/base/log_node.ts";
 import type { LogTimings } from "../cluster/log_types.ts";
 import type { LogSizes } from "../cluster/log_sizes.ts";
 import type { LogPeersParts } from "../membership/log_peers.ts";
@@ -99,6 +99,7 @@ export interface ReplicationParts extends
   readonly messages?: MessageParts | undefined;
   readonly sampler?: KeySampler | undefined;
   readonly uses?: UseWatcher | undefined;
+  readonly coalescer?: LogNode["coalescer"];
   readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking">;
   /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;

@@ -18,7 +18,7 @@ import { ByteQueue } from "../../lib/byte_queue.ts";
 import { type ByteRange, copyRange } from "../../lib/bytes.ts";
 import type { Flushable } from "../../system/clock.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
-import type { ClientCommand } from "../../effects/effect.ts";
+import { type ClientCommand, CommandKind } from "../../effects/effect.ts";
 import { noSink, Reply, ReplyKind, type ReplySink } from "../../pipeline/reply.ts";
 import { RingBuffer } from "../../lib/ring_buffer.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
@@ -27,6 +27,7 @@ import type { LogRequest, Message } from "../messages/messages.ts";
 import { BatchedReply } from "../messages/batched_reply.ts";
 import type { ReturnedRequests } from "./returned_requests.ts";
 import { BatchedRequest, writeBatchedRequest } from "../messages/batched_request.ts";
+import { WriteGroups } from "./write_groups.ts";
 
 type Requests = Message & { readonly type: "requests" };
 type Replies = Message & { readonly type: "replies" };
@@ -45,6 +46,8 @@ export const REQUEST_OVERHEAD_BYTES = 512;
  * run the whole backlog. With a round trip of 10 ms, this allows 200,000 requests per second.
  */
 const WINDOW = 2048;
+/** A larger write doesn't wait for others (write_groups.ts). */
+const GROUPED_BYTES_MAX = 4096;
 
 /** A request that was taken out of the queue, to be handled individually. */
 export interface TakenRequest {
@@ -89,6 +92,7 @@ export class BatchedRequests implements Flushable {
   /** The number of requests in flight. All of them went to the node `#sentTo`. */
   #sentCount = 0;
   #sentTo = UNSENT;
+  readonly #groups: WriteGroups;
   #sinks = new Array<ReplySink>(this.#ring.capacity).fill(noSink);
   #targets = new Int32Array(this.#ring.capacity);
   /** The `ClientCommand.client` of each request; 0 if it has none. */
@@ -105,6 +109,7 @@ export class BatchedRequests implements Flushable {
   constructor(node: LogNode, coordinator: BatchOwner) {
     this.#node = node;
     this.#coordinator = coordinator;
+    this.#groups = new WriteGroups(node, () => this.resume());
   }
 
   #grow(capacity: number): void {
@@ -129,7 +134,10 @@ export class BatchedRequests implements Flushable {
     return this.#ring.count === 0;
   }
 
-  /** Copies the command. It is sent at the end of the tick, or runs at once if this node is the primary. */
+  /**
+   * Copies the command. It is sent at the end of the tick. If this node is the primary, it runs at once, or with its
+   * group of writes.
+   */
   add(command: ClientCommand, level: Consistency, sink: ReplySink, target: number): void {
     const node = this.#node;
     const ring = this.#ring;
@@ -146,16 +154,25 @@ export class BatchedRequests implements Flushable {
     this.#sentAt[index] = node.now;
     this.#ends[index] = end;
     const { replica, returned, batchedOrigin } = this.#coordinator;
-    const runsHere = this.#unsentCount === 0 && replica?.isPrimary === true &&
+    const mayWait = command.kind === CommandKind.Write && end - start <= GROUPED_BYTES_MAX;
+    if (!mayWait) this.#groups.interrupt();
+    const isHeld = mayWait && this.#holds(this.#unsentCount + 1);
+    const runsHere = !isHeld && this.#unsentCount === 0 && replica?.isPrimary === true &&
       !returned.isUnknownTo(node.self, batchedOrigin, this.#first);
     if (runsHere && this.#mayFollow(node.self)) {
       this.#peers[index] = node.self;
       this.#sentCount++;
+      this.#groups.sent();
       return this.#coordinator.onRequest(node.self, this.#request.set(batchedOrigin, number, command, level));
     }
     this.#peers[index] = UNSENT;
     if (this.#unsentCount++ === 0) this.#unsentStart = start;
-    this.#schedule();
+    if (!isHeld) this.#schedule();
+  }
+  #holds(unsentCount: number): boolean {
+    const { replica } = this.#coordinator;
+    if (this.#isScheduled || replica?.isPrimary !== true) return false;
+    return this.#groups.holds(unsentCount, this.#sentCount, replica.log.syncMs);
   }
   #schedule(): void {
     if (this.#isScheduled) return;
@@ -164,7 +181,7 @@ export class BatchedRequests implements Flushable {
   }
   /** Schedules the unsent requests, after the requests ahead of them have finished. */
   resume(): void {
-    if (this.#unsentCount > 0) this.#schedule();
+    if (this.#unsentCount > 0 && !this.#holds(this.#unsentCount)) this.#schedule();
   }
   /** True if requests can be sent to `target` now without overtaking an earlier request. */
   #mayFollow(target: number): boolean {
@@ -206,6 +223,7 @@ export class BatchedRequests implements Flushable {
     const first = this.#first + offset;
     for (let i = offset; i < offset + count; i++) this.#peers[ring.indexAt(i)] = target;
     this.#sentCount += count;
+    this.#groups.sent();
     const start = this.#bytes.indexOf(this.#unsentStart);
     this.#unsentStart = this.#ends[ring.indexAt(offset + count - 1)]!;
     let requests: ByteRange = { bytes: this.#bytes.out.bytes, start, end: this.#bytes.indexOf(this.#unsentStart) };
@@ -263,6 +281,7 @@ export class BatchedRequests implements Flushable {
     const { bytes, start, end } = message.replies;
     const input = new BinaryReader(bytes, start, end);
     const reply = this.#batchedReply;
+    this.#groups.replied(this.#unsentCount + this.#sentCount);
     while (input.offset < end) {
       const { number, start, end } = reply.read(input);
       if (this.#isAt(from, number)) this.#reply(number, bytes, start, end);

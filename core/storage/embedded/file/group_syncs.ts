@@ -9,6 +9,8 @@ import type { SyncProgress } from "../../../effects/replica_datastore.ts";
 import { assert } from "../../../lib/assert.ts";
 import type { ChangeBuffer } from "./change_buffer.ts";
 
+const AVERAGED_SYNCS = 8;
+
 interface SyncedFile {
   /** True if replies wait for the fsyncs of their changes. */
   readonly isDurable: boolean;
@@ -21,6 +23,7 @@ interface SyncedFile {
 
 export class GroupSyncs implements SyncProgress {
   done = 0;
+  typicalMs = 0;
   /** When the running fsync began, in monotonic ms. */
   runningSince: number | undefined;
   /** The number of fsyncs that replies have waited for, and their total time. */
@@ -79,9 +82,11 @@ export class GroupSyncs implements SyncProgress {
       assert(number < this.next, "no change joins an fsync that has begun");
       this.runningSince = undefined;
       if (isSynced) this.done = Math.max(this.done, number);
+      const ms = this.#now() - since;
+      this.typicalMs += (ms - this.typicalMs) / AVERAGED_SYNCS;
       if (this.#file.isDurable) {
         this.awaited.count++;
-        this.awaited.ms += this.#now() - since;
+        this.awaited.ms += ms;
       }
       requested?.resolve(isSynced);
       // After a failure, the next attempt waits for a commit or a check of the file.
