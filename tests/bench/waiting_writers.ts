@@ -24,7 +24,18 @@ export async function setAndWait(
   const run = async () => {
     using connection = await Deno.connect({ hostname: "127.0.0.1", port });
     connection.setNoDelay(true);
-    const [pipeline, replies] = [encode(`${set.repeat(depth)}${wait}\r\n`), new Uint8Array(1024)];
+    // If WAITAOF shares a pipeline with its writes, replicas answer before their fsync, and next only after a second.
+    const isApart = wait === "WAITAOF 1 1 0";
+    const [pipeline, waiting] = [encode(set.repeat(depth) + (isApart ? "" : `${wait}\r\n`)), encode(`${wait}\r\n`)];
+    const replies = new Uint8Array(1024);
+    const call = async (bytes: Uint8Array, replyLines: number) => {
+      for (let sent = 0; sent < bytes.length;) sent += await connection.write(bytes.subarray(sent));
+      for (let lines = 0; lines < replyLines;) {
+        const count = await connection.read(replies);
+        if (count === null) throw new Error("Redis has closed the connection");
+        for (let i = 0; i < count; i++) if (replies[i] === LF) lines++;
+      }
+    };
     while (left > 0) {
       left -= depth;
       for (let i = 0; i < depth; i++) {
@@ -32,12 +43,8 @@ export async function setAndWait(
         for (let j = 0; j < KEY_DIGITS; j++) pipeline[i * set.length + head.length + j] = digits.charCodeAt(j);
       }
       const sentAt = performance.now();
-      for (let sent = 0; sent < pipeline.length;) sent += await connection.write(pipeline.subarray(sent));
-      for (let lines = 0; lines < depth + REPLY_LINES[wait];) {
-        const count = await connection.read(replies);
-        if (count === null) throw new Error("Redis has closed the connection");
-        for (let i = 0; i < count; i++) if (replies[i] === LF) lines++;
-      }
+      await call(pipeline, depth + (isApart ? 0 : REPLY_LINES[wait]));
+      if (isApart) await call(waiting, REPLY_LINES[wait]);
       times.push(performance.now() - sentAt);
     }
   };
