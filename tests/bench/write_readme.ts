@@ -54,7 +54,16 @@ const LOADS = [
   "SET 100 B, one client",
   "GET 100 B, one client",
 ];
-const CONTENDERS = ["standard cluster", "Redis, AOF", "Redis, AOF, TLS, WAIT 1", "in front of Redis", "C Dynomite"];
+/** Each of ours is followed by the contenders that promise about as much. */
+const CONTENDERS = [
+  "standard cluster",
+  "Redis, AOF, TLS, WAITAOF",
+  "standard, faster options",
+  "Redis, AOF, TLS, WAIT 1",
+  "Redis, AOF",
+  "in front of Redis",
+  "C Dynomite",
+];
 
 /** The rate and the CPU time of each contender, or the median latency of one client. */
 function headlines(): Table {

@@ -188,7 +188,7 @@ export class BatchWriter {
   async #syncWritten(): Promise<boolean> {
     const { last } = this.#segments;
     try {
-      // Until a new segment has its name, a power failure can remove it.
+      // Until the folder is fsynced, a power failure can remove a new segment.
       if (!this.#steps.isEmpty) await this.#steps.whenDone();
       if (this.#condition.isClosed) return false;
       if (last.needsSync) await last.syncInBackground();
