@@ -43,7 +43,7 @@ export interface Decision {
   withMessages?(range: number): ByRange<ClientCommand>;
 }
 
-/** Requests with `Routing.Split`, divided among their shards. */
+/** Requests with `Routing.Split` or `Routing.Owner`, divided among their shards. */
 export interface SplitProgram {
   readonly keys: readonly KeyName[];
   readonly commands: ByRange<ClientCommand>;
@@ -178,7 +178,7 @@ export interface SpanningCodec {
   runsAtCoordinator(request: Request, tags: KeyTags): boolean;
   /** Returns the program for a command or a transaction. The bytes of `request` must stay valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
-  /** Takes well-formed requests with the same access, database and reply format. They run in order. */
+  /** Takes well-formed requests with the same database and reply format. They run in order. */
   splitProgramOf(requests: readonly Request[], context: SpanContext): SplitProgram;
   /** For a valid request that empties databases: its reply. Otherwise undefined. */
   flushReplyOf(request: Request): Reply | undefined;

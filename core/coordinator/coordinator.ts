@@ -38,7 +38,6 @@ import type { PrivateCopies, ScriptContext } from "../contracts/spanning.ts";
 import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../frontend/watched_keys.ts";
 import { AtomicCommands } from "./atomic/atomic_commands.ts";
-import { mayStoreJob } from "./atomic/deferred_pushes.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { requestHandovers } from "./handover.ts";
@@ -233,7 +232,7 @@ export class Coordinator implements RequestSink {
   mustWait(request: Request, client: Client): boolean {
     const { order } = client.replies;
     // These queues send all their requests to one datacenter.
-    const isQueued = this.homes !== undefined && (order.tries ?? order.pushes) !== undefined;
+    const isQueued = this.homes !== undefined && (order.tries ?? order.deferred) !== undefined;
     if (isQueued && this.homes!.routeOf(request, client) !== order.route) return true;
     return this.#order.mustWait(request, client, this.cluster);
   }
@@ -272,7 +271,7 @@ export class Coordinator implements RequestSink {
     const { replies } = client;
     replies.order.isExclusive = request.command.spans === Span.Nodes && cluster.topology.nodes.length > 1;
     if (cluster.logs.length > 0 || request.command.access === Access.Write) {
-      this.#order.begin(request, replies, cluster, this.#own !== this);
+      this.#order.begin(request, client, cluster, this.#own !== this);
     }
     if (replies.order.tries !== undefined) {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
@@ -312,15 +311,19 @@ export class Coordinator implements RequestSink {
         return refuse(request, client, plan.failure, replies, replies.push(request.quiet));
       default: {
         if (request.command.byPrimary === "block") return this.#block(request, client, this.#primaryOf(plan));
-        if (request.command.enqueues === true && replies.count > 0) this.#atomic?.beforePush(request, client, plan);
-        const { pushes } = replies.order;
-        if (request.command.isBrief === true && pushes === undefined && this.#runAtOnce(request, plan, replies)) return;
+        const isDeferred = cluster.partitioned && request.command.access === Access.Write &&
+          replies.order.routeWrite(plan.owner);
+        if (isDeferred) this.#atomic?.deferWrites(request, client);
+        const { deferred } = replies.order;
+        if (request.command.isBrief === true && deferred === undefined && this.#runAtOnce(request, plan, replies)) {
+          return;
+        }
         const number = replies.push(request.quiet);
         if (isTried(plan)) return TryQueue.begin(this.#tries!, client, request, replies, number);
         if (request.command.byPrimary !== undefined || plan.action === Action.Span) {
           this.#sendToPrimary(request, client, plan, replies, number);
-        } else if (pushes?.defers(request, plan.owner, number) !== true) this.#send(request, plan, replies, number);
-        if (cluster.partitioned && mayStoreJob(request)) replies.order.addStore(number, plan.owner);
+        } else if (deferred === undefined) this.#send(request, plan, replies, number);
+        else deferred.add(request, plan.owner, number);
         // A datastore in memory has replied by now.
         if (replies.count > 0 && cluster.logs.length > 0) this.#order.sent(request, plan, replies, number);
         return;
@@ -493,7 +496,7 @@ export class Coordinator implements RequestSink {
     if (isTried(plan)) return TryQueue.begin(this.#tries!, client, whole, sink, 0);
     if (plan.action === Action.Refuse) refuse(whole, client, plan.failure, sink, 0);
     else this.#sendToPrimary(whole, client, plan, sink, 0);
-    if (cluster.partitioned) replies.order.addStore(number, plan.owner);
+    if (cluster.partitioned) replies.order.routeWrite(plan.owner);
     this.#order.sent(whole, plan, replies, number);
   }
 
@@ -658,7 +661,7 @@ export class Coordinator implements RequestSink {
     const [{ cluster }, plan] = [this, this.#plan];
     const { keys, replicaSets } = plan;
     this.commandCounts[request.command.id]!++;
-    this.#order.begin(request, client.replies, cluster);
+    this.#order.begin(request, client, cluster);
     keys.clear();
     this.#parts.protocol.findKeys(request, keys);
     if (plan.partOf.length < keys.count) plan.partOf = new Int32Array(keys.args.length);
@@ -696,7 +699,6 @@ export class Coordinator implements RequestSink {
       if (partPlan.action === Action.Refuse) merged.onFailure(i, partPlan.failure);
       else (senders?.[i] ?? this).#send(part, partPlan, merged, i);
     }
-    if (mayStoreJob(request)) { for (const { id } of replicaSets) replies.order.addStore(number, id); }
     this.#order.sent(request, partPlan, replies, number);
     this.#shrinkScratch();
   }

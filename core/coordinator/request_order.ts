@@ -1,13 +1,12 @@
 /** Makes the requests of a client wait for earlier ones that they could overtake (pending_order.ts). */
 import { Consistency } from "../pipeline/consistency.ts";
-import { hashKey, type PendingOrder } from "../pipeline/pending_order.ts";
+import { ANY_OWNER, hashKey, type PendingOrder } from "../pipeline/pending_order.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, KeyList, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Client } from "../frontend/request_sink.ts";
-import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { Session } from "../pipeline/session.ts";
-import { canDefer } from "./atomic/deferred_pushes.ts";
+import { canDefer } from "./atomic/deferred_writes.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, type Planner, readsRack } from "./planner.ts";
 import type { PubSub } from "../pubsub/pubsub.ts";
@@ -63,11 +62,12 @@ export class RequestOrder {
     cluster: ClusterView,
   ): boolean {
     if (order.isExclusive) return order.tries?.accepts(request) !== true;
+    if (order.deferred?.accepts(request) === false) return true;
     const { command } = request;
     if (cluster.partitioned && this.#waitsForAtomicity(request, order, session, cluster)) return true;
     if (this.#planner.isStrict && cluster.partitioned && order.hasWrite) {
       if (session.localOnly) return true;
-      if (command.access === Access.Write && !order.followsWritesTo(this.#ownerOf(request, cluster))) return true;
+      if (command.access === Access.Write && this.#overtakesWrite(request, order, session, cluster)) return true;
     }
     // A blocking request isn't batched, so it would overtake requests that a primary has refused.
     if (command.byPrimary === "block" && cluster.logs.length > 0 && !session.localOnly) return true;
@@ -99,18 +99,22 @@ export class RequestOrder {
   }
   /** The rules of `atomic_commands`. */
   #waitsForAtomicity(request: Request, order: PendingOrder, session: Session, cluster: ClusterView): boolean {
-    if (order.pushes?.accepts(request) === false) return true;
-    const { routing, enqueues, access } = request.command;
+    const { routing, access } = request.command;
     if (routing === Routing.Split && request.argCount > 2 && this.#planner.isAtomic(request, session)) {
       this.#planner.plan(request, session, cluster, this.#plan);
       if (this.#plan.action === Action.Lock) return true;
       if (this.#plan.action === Action.Validate) return order.repeatsRead;
     }
-    if (enqueues && (session.localOnly || !canDefer(request)) && this.#planner.isAtomic(request, session)) {
-      if (order.storesElsewhere(this.#ownerOf(request, cluster)?.id)) return true;
+    if (access === Access.Write && this.#planner.isAtomic(request, session)) {
+      if (this.#overtakesWrite(request, order, session, cluster)) return true;
     }
     if (!order.hasValidatedRead || access === Access.None) return false;
     return (access === Access.Write && this.#planner.isStrict) || this.#usesKeyOfRead(request, order);
+  }
+  /** True if a write must wait for one at another owner, and can't be deferred instead. */
+  #overtakesWrite(write: Request, order: PendingOrder, session: Session, cluster: ClusterView): boolean {
+    const isDeferred = !session.localOnly && canDefer(write) && this.#planner.isAtomic(write, session);
+    return !isDeferred && order.hasWrite && order.writesElsewhere(this.#ownerOf(write, cluster));
   }
   #mayPublish(write: Request): boolean {
     return this.#pubsub?.hasKeyspaceEvents === true ||
@@ -128,13 +132,13 @@ export class RequestOrder {
     }
     return false;
   }
-  /** Undefined unless all keys have the same shard. */
-  #ownerOf(request: Request, cluster: ClusterView): ReplicaSet | undefined {
-    const ownerOf = (arg: number) => this.#planner.replicaSetOf(request, arg, cluster);
+  /** `ANY_OWNER` unless all keys have the same shard. */
+  #ownerOf(request: Request, cluster: ClusterView): number {
+    const ownerOf = (arg: number) => this.#planner.replicaSetOf(request, arg, cluster).id;
     if (request.command.routing === Routing.Owner) return ownerOf(request.keyArg);
     const keys = this.#findKeys(request);
     const owners = new Set(keys && Array.from(keys.args.subarray(0, keys.count), ownerOf));
-    return owners.size === 1 ? [...owners][0] : undefined;
+    return owners.size === 1 ? [...owners][0]! : ANY_OWNER;
   }
   /** Returns undefined if the request may concern any key. */
   #findKeys(request: Request): KeyList | undefined {
@@ -146,7 +150,8 @@ export class RequestOrder {
   }
 
   /** To be called before a request is added to the replies. `isRemote`: its keys have another home. */
-  begin(request: Request, { order }: ReplyQueue, cluster: ClusterView, isRemote = false): void {
+  begin(request: Request, client: Pick<Client, "replies" | "session">, cluster: ClusterView, isRemote = false): void {
+    const { replies: { order }, session } = client;
     const isWrite = request.command.access === Access.Write;
     if (cluster.logs.length > 0) {
       request.followsWrite = order.hasWrite || (cluster.readsAtPrimaries !== undefined && !isRemote);
@@ -155,7 +160,8 @@ export class RequestOrder {
     }
     if (!isWrite) return;
     if (request.scope === Scope.Ring) this.#sampler?.onWrite(request, order);
-    order.beginWrite(this.#planner.isStrict ? this.#ownerOf(request, cluster) : undefined);
+    // In a transaction, EXEC is the write.
+    if (!session.localOnly) order.beginWrite();
   }
 
   /** To be called after a request was sent: remembers a request that later writes could overtake. */

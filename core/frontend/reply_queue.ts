@@ -271,7 +271,7 @@ export class ReplyQueue implements RetryingSink {
     if (this.#review !== undefined && this.#submittedAt[number & this.ring.mask] !== NO_REQUEST) {
       return this.#awaitReview(number, reply);
     }
-    this.order.pushes?.onAnswered(number);
+    this.order.deferred?.onAnswered(number);
     if (this.closed) return false;
     const index = number & this.ring.mask;
     this.#releaseRetry(index);

@@ -11,10 +11,10 @@
  *     any request                                   a blocking command, or a request for several logs
  *     any write                                     SCAN, INFO, DBSIZE
  *     any write                                     PUBLISH; a script that publishes, if keys have several owners
- *     SET or HSET, with `atomic_commands`           a push to a queue of another owner
+ *     any write, with `atomic_commands`             a write for another owner
  *     MGET a b that is validated                    any other kind of request for a or b
  *     PUBLISH                                       a write that may publish
- *     any write, with `strict_order`                a write for another owner, and a transaction
+ *     any write, with `strict_order`                the same at every level, and a transaction
  *     any request                                   one that may use keys which it doesn't name, if keys have several owners
  *     a script that may use undeclared keys         all that can't share its queue, if keys have several owners
  *     SCRIPT LOAD, CONFIG SET on all nodes          everything
@@ -31,6 +31,8 @@ import { Precedence, type Request } from "./request.ts";
 
 /** Stands for no request. */
 const NONE = -1;
+/** Stands for several owners, or one that isn't known. */
+export const ANY_OWNER = -2;
 const NO_KEYS = new Int32Array(0);
 /** Above this number of keys, a write waits whatever its key is. A power of two. */
 const KEYS_MAX = 1024;
@@ -47,14 +49,16 @@ export class PendingOrder {
   tries:
     | { accepts(request: Request): boolean; add(request: Request, sink: ReplySink, target: number): void }
     | undefined;
-  /** Set while pushes to a queue are deferred (coordinator/atomic/deferred_pushes.ts). */
-  pushes:
+  /** Set while a write waits for one at another owner. It takes all later requests (coordinator/atomic/). */
+  deferred:
     | {
       accepts(request: Request): boolean;
-      defers(request: Request, owner: number, number: number): boolean;
+      add(request: Request, owner: number, number: number): void;
       onAnswered(number: number): void;
     }
     | undefined;
+  /** True if the last deferred requests became a transaction. The next pipeline is then deferred from its start. */
+  expectsTransaction = false;
   /** No pending request has been sent: they wait for a change of the cluster, which mustn't wait for them. */
   awaitsCluster = false;
   /** The other datacenter to which the last request for keys went, and the last write (coordinator/home_routes.ts). */
@@ -72,11 +76,9 @@ export class PendingOrder {
   #other = NONE;
   /** Number of the last message that was sent to other nodes. */
   #message = NONE;
-  #writeOwner: object | undefined;
-  /** The last write that may have stored a job, its owner's id, and the last such write for any other owner. */
-  #store = NONE;
-  #storeOwner = NONE;
-  #otherStore = NONE;
+  /** The id of the owner of all pending writes, and the same before the last write began. */
+  #writeOwner = ANY_OWNER;
+  #earlierOwner = NONE;
   /** Numbers of the last validated read, and of the last one that had to be repeated. */
   #validated = NONE;
   #repeated = NONE;
@@ -118,25 +120,26 @@ export class PendingOrder {
     else if (this.#ring.count === 0) return Precedence.First;
     return isPlainRead && !this.#isPending(this.#other) ? Precedence.AfterReads : Precedence.AfterOthers;
   }
-  /** Marks the next request as a write. `owner` is the owner of its keys, if there is only one and it is known. */
-  beginWrite(owner?: object): void {
+  /** Marks the next request as a write. */
+  beginWrite(): void {
+    this.#earlierOwner = this.hasWrite ? this.#writeOwner : NONE;
     this.#write = this.#ring.nextNumber;
+    this.#writeOwner = ANY_OWNER;
+  }
+  /** Notes the owner of that write. Returns true if it should be deferred, usually because it could overtake another. */
+  routeWrite(owner: number): boolean {
+    const overtakes = this.#earlierOwner !== NONE && (owner === ANY_OWNER || owner !== this.#earlierOwner);
+    if (!overtakes) this.#writeOwner = owner;
+    return overtakes || (this.expectsTransaction && this.isFollowed);
+  }
+  /** True if a write for this owner could overtake a pending one. */
+  writesElsewhere(owner: number): boolean {
+    return this.hasWrite && (owner === ANY_OWNER || owner !== this.#writeOwner);
+  }
+  /** To be called before the last deferred requests are sent. `owner` is that of their writes. */
+  endDeferring(owner: number = ANY_OWNER): void {
+    this.deferred = undefined;
     this.#writeOwner = owner;
-  }
-  /** True if the last write went to this owner, which keeps the order. */
-  followsWritesTo(owner: object | undefined): boolean {
-    return owner !== undefined && owner === this.#writeOwner;
-  }
-
-  /** Notes a write that pushes to the queues of other owners must not overtake. */
-  addStore(number: number, owner: number): void {
-    if (owner !== this.#storeOwner) this.#otherStore = this.#store;
-    this.#store = number;
-    this.#storeOwner = owner;
-  }
-  /** True if such a write is pending at another owner than this one. */
-  storesElsewhere(owner: number | undefined): boolean {
-    return this.#isPending(owner === this.#storeOwner ? this.#otherStore : this.#store);
   }
 
   /** Notes a read that may be repeated after later requests have run (coordinator/atomic/validated_reads.ts). */

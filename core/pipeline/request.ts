@@ -186,8 +186,6 @@ export interface Command {
   readonly isIntercepted?: boolean;
   /** The command may add data, so it is refused while the disk or the memory is full. Redis has the same flag. */
   readonly denyOom?: boolean;
-  /** The command adds to a type from which consumers take elements: RPUSH, ZADD, XADD. */
-  readonly enqueues?: boolean;
   /** Scripts can't call the command. */
   readonly isDeniedInScripts?: boolean;
   /** Why the command isn't supported (Routing.Refused): the protocol's error text without its prefix. */

@@ -1,6 +1,7 @@
 /**
- * Runs commands such as MSET and DEL, whose keys are in several shards, in cross-shard transactions. Most of a
- * transaction's cost is per step, so the commands that arrive while one runs share the next one.
+ * Runs commands such as MSET and DEL, whose keys are in several shards, in cross-shard transactions, and also the
+ * requests of a pipeline (deferred_writes.ts). Most of a transaction's cost is per step, so the commands that arrive
+ * while one runs share the next one.
  *
  * Only commands for the same shards share a transaction, so an unavailable shard fails no other command.
  */
@@ -23,15 +24,17 @@ const GROUP_BYTES_MAX = 64 * 1024;
 const PATIENCE_MS = 50;
 
 /** A request that owns its bytes, and its number in the client's replies. */
-interface NumberedRequest {
+export interface NumberedRequest {
   readonly request: Request;
   readonly number: number;
 }
-/** Requests of one client, which run in order. Either all read, or all write. */
+/** Requests of one client, which run in order. */
 interface Batch {
   readonly replies: ReplyQueue;
   readonly requests: readonly NumberedRequest[];
   readonly bytes: number;
+  /** Called in place of the replies if the transaction has changed nothing. */
+  readonly onRefused?: () => void;
 }
 
 export class GroupCommit {
@@ -79,9 +82,19 @@ export class GroupCommit {
 
   /** Runs requests of one client, and answers them. */
   add(replies: ReplyQueue, requests: readonly NumberedRequest[], level: Consistency): void {
-    const batch = { replies, requests, bytes: requests.reduce((sum, { request }) => sum + request.end, 0) };
-    if (batch.bytes > GROUP_BYTES_MAX) return void this.#runEach(batch, level);
-    const kind = this.#kindOf(requests, level);
+    const batch = { replies, requests, bytes: bytesOf(requests) };
+    if (batch.bytes > GROUP_BYTES_MAX) void this.#runEach(batch, level);
+    else this.#queue(batch, this.#kindOf(requests, level), level);
+  }
+  /** Like `add`, for requests with one key each, which have these owners. */
+  addPipeline(batch: Omit<Required<Batch>, "bytes">, owners: ReadonlySet<number>, level: Consistency): void {
+    const { router, cluster } = this.#span;
+    if (cluster().hasLogsOnDemand) router.noteSpanning();
+    const { database, replyFormat } = batch.requests[0]!.request;
+    const kind = `${level} pipeline ${database} ${replyFormat} ${[...owners].sort((a, b) => a - b)}`;
+    this.#queue({ ...batch, bytes: bytesOf(batch.requests) }, kind, level);
+  }
+  #queue(batch: Batch, kind: string, level: Consistency): void {
     const waiting = this.#waiting.get(kind);
     if (waiting !== undefined) return void waiting.push(batch);
     this.#waiting.set(kind, [batch]);
@@ -109,6 +122,8 @@ export class GroupCommit {
   async #run(group: readonly Batch[], level: Consistency): Promise<void> {
     const requests = group.flatMap(({ requests }) => requests.map(({ request }) => request));
     let outcome = await this.#untilReady(group) ?? await this.#commit(requests, level);
+    const isRefused = outcome instanceof Reply || (outcome instanceof Failure && outcome.canRetry);
+    if (isRefused && group[0]!.onRefused !== undefined) return group.forEach(({ onRefused }) => onRefused!());
     // A full datastore or a locked key needn't concern the other requests.
     const mayBeOfOne = outcome instanceof Reply || (outcome instanceof Failure && outcome.action === LOCKED_ACTION);
     if (mayBeOfOne && requests.length > 1) return group.forEach((batch) => void this.#runEach(batch, level));
@@ -165,6 +180,9 @@ export class GroupCommit {
   }
 }
 
+function bytesOf(requests: readonly NumberedRequest[]): number {
+  return requests.reduce((sum, { request }) => sum + request.end, 0);
+}
 function groupsOf(batches: readonly Batch[]): Batch[][] {
   const groups: Batch[][] = [];
   let room = 0;

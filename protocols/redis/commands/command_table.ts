@@ -375,8 +375,6 @@ function buildRow(
     cursorArg,
     byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
     denyOom: metadata.flags.includes("denyoom"),
-    enqueues: metadata.flags.includes("denyoom") &&
-      metadata.categories.some((category) => category === "list" || category === "sortedset" || category === "stream"),
     isDeniedInScripts: metadata.flags.includes("noscript"),
     expiresFrom,
     refusal,

@@ -1,9 +1,9 @@
-/** Divides commands such as MSET, DEL and MGET, which share a cross-shard transaction, among their shards. */
+/** Divides the commands that share a cross-shard transaction among their shards: MSET, DEL, or those with one key. */
 import type { ByRange, SpanContext, SplitProgram } from "../../../core/contracts/spanning.ts";
 import { type ClientCommand, CommandKind, type KeyName, plainCommand } from "../../../core/effects/effect.ts";
 import { ByteWriter, decodeLatin1, digitsOf } from "../../../core/lib/bytes.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
-import { Access, type Request } from "../../../core/pipeline/request.ts";
+import { Access, type Request, Routing } from "../../../core/pipeline/request.ts";
 import type { RedisCommand } from "../commands/command_table.ts";
 import { mergeReplies } from "../commands/multi_key.ts";
 import { replyOf } from "../commands/parsed_commands.ts";
@@ -23,14 +23,15 @@ class RangeCommands {
   readonly #parts: Part[] = [];
   readonly #args = new ByteWriter(1024);
 
-  /** Adds a key with its value, if any. Consecutive MSETs become one, because they have the same reply. */
-  add(request: Request, keyArg: number, count: number): Part {
+  /** Adds arguments of a request. Consecutive MSETs and plain SETs become one MSET, because they have its reply. */
+  add(request: Request, first: number, count: number): Part {
     let part = this.#parts.at(-1);
     if (part === undefined || (part.request !== request && !(isMset(request) && isMset(part.request)))) {
       this.#parts.push(part = { request, start: this.#args.length, argCount: 1, reply: undefined });
-      this.#write(request, 0);
+      if (isMset(request)) this.#args.ascii("$4\r\nMSET\r\n");
+      else this.#write(request, 0);
     }
-    for (let arg = keyArg; arg < keyArg + count; arg++) this.#write(request, arg);
+    for (let arg = first; arg < first + count; arg++) this.#write(request, arg);
     part.argCount += count;
     return part;
   }
@@ -52,8 +53,10 @@ class RangeCommands {
       else writeLine(ARRAY, argCount, out);
       out.copy(args.bytes, start, parts[i + 1]?.start ?? args.length);
     }
-    const { command, database, replyFormat } = parts[0]!.request;
-    const kind = command.access === Access.Write ? CommandKind.Write : CommandKind.Read;
+    const { database, replyFormat } = parts[0]!.request;
+    const kind = parts.some(({ request }) => request.command.access === Access.Write)
+      ? CommandKind.Write
+      : CommandKind.Read;
     return plainCommand(kind, out.bytes.subarray(0, out.length), database, replyFormat);
   }
   /** Stores the shard's reply. That of a write can begin with the replies for its record. */
@@ -70,21 +73,26 @@ class RangeCommands {
 export function splitProgramOf(requests: readonly Request[], { rangeAt }: SpanContext): SplitProgram {
   const keys: KeyName[] = [];
   const ranges = new Map<number, RangeCommands>();
+  const commandsOf = (request: Request, keyArg: number): RangeCommands => {
+    const { bytes, database } = request;
+    const start = request.argStart(keyArg);
+    const end = request.argEnd(keyArg);
+    keys.push({ database, key: decodeLatin1(bytes, start, end) });
+    const range = rangeAt(bytes, start, end, database);
+    if (!ranges.has(range)) ranges.set(range, new RangeCommands());
+    return ranges.get(range)!;
+  };
   const divided = requests.map((request) => {
-    const { bytes, database, argCount } = request;
-    const { step } = (request.command as RedisCommand).metadata.keys;
+    const { argCount, command } = request;
+    if (command.routing === Routing.Owner) return commandsOf(request, request.keyArg).add(request, 1, argCount - 1);
+    const { step } = (command as RedisCommand).metadata.keys;
     const parts: Part[] = [];
     const partOf = new Int32Array((argCount - 1) / step);
     for (let arg = 1, key = 0; arg < argCount; arg += step, key++) {
-      const start = request.argStart(arg);
-      const end = request.argEnd(arg);
-      keys.push({ database, key: decodeLatin1(bytes, start, end) });
-      const range = rangeAt(bytes, start, end, database);
-      if (!ranges.has(range)) ranges.set(range, new RangeCommands());
-      const part = ranges.get(range)!.add(request, arg, step);
+      const part = commandsOf(request, arg).add(request, arg, step);
       partOf[key] = parts.includes(part) ? parts.indexOf(part) : parts.push(part) - 1;
     }
-    return { merge: request.command.merge, parts, partOf };
+    return { merge: command.merge, parts, partOf };
   });
   return {
     keys,
@@ -92,7 +100,9 @@ export function splitProgramOf(requests: readonly Request[], { rangeAt }: SpanCo
     repliesOf(received: ByRange<Uint8Array>) {
       for (const [range, commands] of ranges) commands.take(received.get(range)!);
       const out = new ByteWriter();
-      return divided.map(({ merge, parts, partOf }) => {
+      return divided.map((one) => {
+        if ("request" in one) return one.reply!;
+        const { merge, parts, partOf } = one;
         out.clear();
         mergeReplies(merge, parts.map(({ reply }) => reply!), partOf, partOf.length, out);
         return replyOf(out.bytes.slice(0, out.length));
@@ -101,8 +111,8 @@ export function splitProgramOf(requests: readonly Request[], { rangeAt }: SpanCo
   };
 }
 
-function isMset({ command }: Request): boolean {
-  return command.name === "mset";
+function isMset({ command: { name }, argCount }: Request): boolean {
+  return name === "mset" || (name === "set" && argCount === 3);
 }
 function writeNumber(value: number, out: ByteWriter): void {
   writeLine(BULK, digitsOf(value), out);

@@ -54,7 +54,7 @@ function waits(
       for (const number of pending.splice(0)) replies.onReply(number, new Reply());
     }
     replies.order.isExclusive = request.command.spans === Span.Nodes;
-    order.begin(request, replies, cluster);
+    order.begin(request, { replies, session }, cluster);
     const plan = new Plan();
     planner.plan(request, session, cluster, plan);
     if (plan.action === Action.Split) planner.planPart(request, plan.replicaSets[0]!, session, cluster, plan);

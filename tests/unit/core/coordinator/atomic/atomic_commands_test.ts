@@ -60,21 +60,20 @@ Deno.test("AtomicCommands runs a write in a transaction, and keeps the cluster r
   }
 });
 
-Deno.test("AtomicCommands defers a push only if it could overtake a write at another owner", () => {
-  const cases: [name: string, write: string, push: string, level: Consistency, isDeferred: boolean][] = [
-    ["another owner", "SET b1 v", "RPUSH a1 1", Consistency.Quorum, true],
-    ["the same owner", "SET a2 v", "RPUSH a1 1", Consistency.Quorum, false],
-    ["at dc_one", "SET b1 v", "RPUSH a1 1", Consistency.One, false],
-    ["a push with two keys", "SET b1 v", "RPOPLPUSH a1 a2", Consistency.Quorum, false],
+Deno.test("AtomicCommands defers only the writes with one key, at a quorum level", () => {
+  const cases: [write: string, level: Consistency, isDeferred: boolean][] = [
+    ["SET a1 1", Consistency.Quorum, true],
+    ["SET a1 1", Consistency.One, false],
+    ["RPOPLPUSH a1 a2", Consistency.Quorum, false],
   ];
-  for (const [name, write, push, level, isDeferred] of cases) {
-    const { atomic, client: { session, replies, replies: { order } }, argsOf } = setUp();
+  for (const [write, level, isDeferred] of cases) {
+    const { atomic, client, client: { session, replies, replies: { order } }, argsOf } = setUp();
     session.writeConsistency = level;
-    order.addStore(replies.push(), argsOf(write)[2].owner);
-    atomic.beforePush(...argsOf(push));
-    const { pushes } = order;
-    assertEquals(pushes !== undefined, isDeferred, name);
-    atomic.beforePush(...argsOf(push));
-    assertStrictEquals(order.pushes, pushes, name);
+    replies.push();
+    atomic.deferWrites(argsOf(write)[0], client);
+    const { deferred } = order;
+    assertEquals(deferred !== undefined, isDeferred, write);
+    atomic.deferWrites(argsOf(write)[0], client);
+    assertStrictEquals(order.deferred, deferred, write);
   }
 });
