@@ -6,7 +6,7 @@ import { AUTO } from "../options/value_types.ts";
 import { readMap } from "../../core/replication/cluster/cluster_map.ts";
 import type { DataStore } from "../../core/contracts/datastore.ts";
 import { CONNECT_TIMEOUT_MS } from "../../core/net/upstream_connection.ts";
-import { REQUEST_HEAD_BYTES } from "../../core/frontend/protocol.ts";
+import { replyBytesMaxOf } from "../../core/frontend/protocol.ts";
 import { convertAndOpen } from "../../core/storage/conversions/mod.ts";
 import { EmbeddedDataStore, type Engine } from "../../core/storage/embedded/mod.ts";
 import type { NodeProtocol } from "../../core/storage/node_protocol.ts";
@@ -30,7 +30,7 @@ export function openDataStore(
   const { server } = conf;
   if (server.kind === "embedded") {
     const { clock, tick, random, logger, backpressure } = parts;
-    const replyBytesMax = Math.max(backpressure.limitBytes, conf.maxRequestBytes + REQUEST_HEAD_BYTES);
+    const replyBytesMax = replyBytesMaxOf(backpressure.limitBytes, conf.maxRequestBytes);
     // The engine never opens the SQLite file that a conversion has left.
     if (files === undefined && server.path !== undefined) restrictToOwner(backupPath(server.path));
     const engine = convertAndOpen({

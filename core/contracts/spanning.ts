@@ -63,6 +63,8 @@ export interface SpanContext {
   readonly rangeAt: (bytes: Uint8Array, start: number, end: number, database: number) => number;
   /** Number of databases that clients can select. */
   readonly databases: number;
+  /** The limit of a reply. */
+  readonly replyBytesMax: number;
   readonly clock: Clock;
   readonly random: Random;
   /** Returns how many deliveries this message would currently have, across the clients of all nodes. */

@@ -86,6 +86,8 @@ export interface CoordinatorParts {
   readonly stats: Stats;
   /** The memory budget for replies that are buffered until other replies arrive. */
   readonly memory: ReplyBudget;
+  /** The limit of a reply that is put together from those of several shards. */
+  readonly replyBytesMax: number;
   readonly tracing: RequestTracing;
   /** The time limits for reads that are retried on other replicas. */
   readonly times?: RetryTimes;
@@ -143,13 +145,13 @@ export class Coordinator implements RequestSink {
     this.#own = own ?? this;
     this.#planner = planner;
     this.#parts = parts;
-    const { protocol, stats, memory, times, onMissedWrite } = parts;
+    const { protocol, stats, memory, replyBytesMax, times, onMissedWrite } = parts;
     this.commandCounts = own?.commandCounts ?? new Float64Array(protocol.commands.length);
     const retries = this.retries = own?.retries ?? new ReadRetries(protocol, stats, times);
     this.#handlers = new Pool(() => new ResponseHandler(handlerParts), POOL_MAX);
     const handlerParts: ResponseHandlerParts = { protocol, stats, memory, onMissedWrite, pool: this.#handlers };
     this.#merged = new Pool(() => new MergedReply(mergedParts), POOL_MAX);
-    const mergedParts: MergedReplyParts = { protocol, memory, retries, pool: this.#merged };
+    const mergedParts: MergedReplyParts = { protocol, memory, replyBytesMax, retries, pool: this.#merged };
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
     this.#order = new RequestOrder(protocol, planner, parts.sampler, parts.node.pubsub);
@@ -174,6 +176,7 @@ export class Coordinator implements RequestSink {
       clock,
       logger,
       stats,
+      replyBytesMax,
       databases: parts.node.options.databases,
       cluster: () => this.cluster,
       countReceivers: (message) => this.#queries!.countReceivers(message, parts.node.pubsub, this.cluster),

@@ -13,7 +13,7 @@ import { ByteWriter } from "../lib/bytes.ts";
 import type { Pool } from "../lib/pool.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import { type Failure, FailureKind, Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
-import { noMemory, type ReplyBudget, ReplyBuffer } from "../pipeline/reply_buffer.ts";
+import { noMemory, type ReplyBudget, ReplyBuffer, replyTooLarge } from "../pipeline/reply_buffer.ts";
 import { NO_RETRY, type ReplyQueue, type Retries, type RetryingSink } from "../frontend/reply_queue.ts";
 import { Access, KeyCopies, Merge, type Request } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
@@ -32,6 +32,8 @@ export interface MergedReplyParts {
   readonly pool: Pool<MergedReply>;
   /** The memory budget for the replies of the parts. */
   readonly memory: ReplyBudget;
+  /** The limit of the parts of a read together. */
+  readonly replyBytesMax: number;
   readonly retries: Retries;
 }
 
@@ -49,6 +51,8 @@ export class MergedReply implements RetryingSink {
   #isOptional = false;
   readonly #keys = new KeyCopies();
   #outstanding = 0;
+  /** The size of the replies so far. */
+  #byteCount = 0;
   /** Replies by part, and the buffers that hold them. */
   readonly #replies: Reply[] = [];
   readonly #buffers: ReplyBuffer[] = [];
@@ -88,6 +92,7 @@ export class MergedReply implements RetryingSink {
     this.#rule = request.command.merge;
     this.#isWrite = request.command.access === Access.Write;
     this.#outstanding = count;
+    this.#byteCount = 0;
     this.#replies.length = count;
     for (let part = 0; part < count; part++) this.#retries[part] = NO_RETRY;
   }
@@ -112,7 +117,10 @@ export class MergedReply implements RetryingSink {
     const retry = this.#retries[part]!;
     if (retry !== NO_RETRY) this.#parts.retries.release(retry);
     const buffer = this.#buffers[part] ??= new ReplyBuffer(this.#parts.memory);
-    if (!buffer.store(bytes, start, end, kind, this)) this.#failures[part] = noMemory;
+    const { replyBytesMax } = this.#parts;
+    this.#byteCount += end - start;
+    if (this.#byteCount > replyBytesMax && !this.#isWrite) this.#failures[part] = replyTooLarge(replyBytesMax);
+    else if (!buffer.store(bytes, start, end, kind, this)) this.#failures[part] = noMemory;
     this.#replies[part] = buffer;
     this.#replied();
     return true;

@@ -64,6 +64,11 @@ export interface ReplyParser extends Parser {
 /** The bytes that a request may need besides its largest value: command, key, options and lengths. */
 export const REQUEST_HEAD_BYTES = 64 * 1024;
 
+/** The limit of a reply: `buffer_budget`, but enough for any value. */
+export function replyBytesMaxOf(bufferBudgetBytes: number, maxRequestBytes: number): number {
+  return Math.max(bufferBudgetBytes, maxRequestBytes + REQUEST_HEAD_BYTES);
+}
+
 export interface ParserLimits {
   /** The maximum size of a value or another argument. The whole request can be larger by `REQUEST_HEAD_BYTES`. */
   readonly maxRequestBytes: number;

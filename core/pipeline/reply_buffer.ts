@@ -105,3 +105,9 @@ export const noMemory = new Failure(
   undefined,
   false,
 );
+
+/** The failure of a request whose reply would be larger than `bytesMax`. */
+export function replyTooLarge(bytesMax: number): Failure {
+  const text = `The reply is larger than ${bytesMax} bytes, the limit set by buffer_budget`;
+  return new Failure(FailureKind.Storage, "Storage", text);
+}

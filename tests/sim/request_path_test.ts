@@ -113,8 +113,8 @@ Deno.test(`a GET at DC_ONE runs through at most ${FILES_MAX} files`, async () =>
 
 /** The most files that a request runs through on all three nodes together, by the role of its client's node. */
 const CLUSTER_PATHS = [
-  { name: "GET", request: GET, reply: REPLY, filesMax: { primary: 131, follower: 133 } },
-  { name: "SET", request: SET, reply: "+OK\r\n", filesMax: { primary: 159, follower: 158 } },
+  { name: "GET", request: GET, reply: REPLY, filesMax: { primary: 132, follower: 134 } },
+  { name: "SET", request: SET, reply: "+OK\r\n", filesMax: { primary: 160, follower: 159 } },
 ] as const;
 /** A file counts if it runs for this many requests in a row, which leaves out the timers. */
 const REPEATS = 12;

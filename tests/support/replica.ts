@@ -100,6 +100,7 @@ export class TestReplica implements Disposable {
       effects: this.effects,
       stats: new DatastoreStats(protocol.commands.length),
       budget: { spend() {}, watch() {}, isOverdue: false },
+      replyBytesMax: Infinity,
       inNextTurn: (run) => run(),
       pause: (_ms, run) => this.onPause(run),
       onFailure: (error) => void this.failures.push(error),

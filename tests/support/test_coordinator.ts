@@ -45,6 +45,7 @@ export function testCoordinator(
     node: new TestNodeView(new SystemClock(), silentLogger, protocol),
     stats,
     memory,
+    replyBytesMax: Infinity,
     tracing,
     onMissedWrite: (replica, failure) => missed.push(`${replica.name}: ${failure}`),
   });

@@ -8,7 +8,7 @@
 import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
-import { Failure, Reply } from "../../pipeline/reply.ts";
+import { Failure, FailureKind, Reply } from "../../pipeline/reply.ts";
 import type { ReplyQueue } from "../../frontend/reply_queue.ts";
 import { Access, type Request, Routing } from "../../pipeline/request.ts";
 import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
@@ -124,14 +124,23 @@ export class GroupCommit {
     let outcome = await this.#untilReady(group) ?? await this.#commit(requests, level);
     const isRefused = outcome instanceof Reply || (outcome instanceof Failure && outcome.canRetry);
     if (isRefused && group[0]!.onRefused !== undefined) return group.forEach(({ onRefused }) => onRefused!());
-    // A full datastore or a locked key needn't concern the other requests.
-    const mayBeOfOne = outcome instanceof Reply || (outcome instanceof Failure && outcome.action === LOCKED_ACTION);
-    if (mayBeOfOne && requests.length > 1) return group.forEach((batch) => void this.#runEach(batch, level));
+    if (requests.length > 1 && this.#mayBeOfOne(outcome, requests[0]!)) {
+      return group.forEach((batch) => void this.#runEach(batch, level));
+    }
     if (outcome instanceof Reply) outcome = await this.#refused(requests[0]!, level, outcome);
     let index = 0;
     for (const { replies, requests } of group) {
       for (const { number } of requests) pass(Array.isArray(outcome) ? outcome[index++]! : outcome, replies, number);
     }
+  }
+  /** A full datastore, a locked key or a reply that is too large needn't concern the other requests. */
+  #mayBeOfOne(outcome: Reply[] | Reply | Failure, { command }: Request): boolean {
+    if (outcome instanceof Reply) return true;
+    const isRead = command.access === Access.Read;
+    if (outcome instanceof Failure) {
+      return outcome.action === LOCKED_ACTION || (isRead && outcome.kind === FailureKind.Storage);
+    }
+    return isRead && outcome.some(({ bytes, start, end }) => this.#span.protocol.isError(bytes, start, end));
   }
   async #runEach({ replies, requests }: Batch, level: Consistency): Promise<void> {
     for (const one of requests) await this.#run([{ replies, requests: [one], bytes: one.request.end }], level);

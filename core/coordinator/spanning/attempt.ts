@@ -28,6 +28,7 @@ import { extraMsOf, LARGE_STEP_BYTES } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/replica/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
+import { replyTooLarge } from "../../pipeline/reply_buffer.ts";
 import { type ByRange, type Decision, type Program, SPANNED_KEYS_MAX as KEYS_MAX } from "../../contracts/spanning.ts";
 import { noLog } from "../../replication/requests/request_failures.ts";
 import type { Ranges, SpanParts, StepReply } from "./ranges.ts";
@@ -216,6 +217,7 @@ export class Attempt {
     const areLogged = messages.length > 0 && decider !== undefined && this.#parts.logsMessages();
     if (areLogged) commands = withMessages!(decider);
     const replies = new Map<number, Uint8Array>();
+    let readBytes = 0;
     // Called before each phase, because the last one may have waited for a lock.
     const checkWriters = () => {
       for (const range of writers) this.#checkOutage(range, prepared.length > 0 ? this.#safeLevel : this.#level);
@@ -226,8 +228,11 @@ export class Attempt {
         return void this.#check(await this.#record(range, StepKind.Prepare, { ...own, others: [decider!] }));
       }
       this.#checkOutage(range, this.#level);
-      replies.set(range, this.#check(await this.#run(range, StepKind.Commit, this.#level, own)).reply);
+      const { reply } = this.#check(await this.#run(range, StepKind.Commit, this.#level, own));
       this.#tickets.delete(range);
+      const { replyBytesMax } = this.#parts;
+      if ((readBytes += reply.length) > replyBytesMax) throw new Ended(replyTooLarge(replyBytesMax));
+      replies.set(range, reply);
     };
     // The last shard can get its locks with its next step, because it waits for no later one.
     const last = this.#unlocked.at(-1)?.[0] === decider ? undefined : this.#unlocked.pop();

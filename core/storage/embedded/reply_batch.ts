@@ -1,6 +1,7 @@
 /** The replies of one tick. They are sent when its changes are in the file. */
 import { ByteWriter } from "../../lib/bytes.ts";
 import type { Failure, ReplySink } from "../../pipeline/reply.ts";
+import { replyTooLarge } from "../../pipeline/reply_buffer.ts";
 
 /**
  * A buffer that has grown beyond this is released after delivery. Pipelined range reads need that much in every tick.
@@ -52,34 +53,66 @@ export class ReplyBatch {
   }
 }
 
-/** Thrown by a write to `ReplyWriter` that would exceed the limit. */
+/** Thrown by a `ReplyWriter` whose reply would exceed the limit. */
 export class ReplyTooLarge extends Error {
   constructor(replyBytesMax: number) {
-    super(`The reply is larger than ${replyBytesMax} bytes, the limit set by buffer_budget`);
+    super(replyTooLarge(replyBytesMax).text);
   }
 }
 
+/** A command may always write this much, because the error in its place would be no shorter. */
+const BRIEF_BYTES = 128;
+
 /**
- * Limits each reply in a shared buffer, because a request of a few bytes can ask for any number of large values.
- * Replies to writes aren't limited, because the data that they return may already be deleted.
+ * Limits each reply in a shared buffer, because a request of a few bytes can ask for any number of large values. An
+ * exception mustn't interrupt a change, so a write can fail only through `checkRoom`, before it changes anything.
  */
-class ReplyWriter extends ByteWriter {
+export class ReplyWriter extends ByteWriter {
   readonly #replyBytesMax: number;
   /** Where the reply has to end. */
-  #end = 0;
+  #end = Infinity;
+  /** Where `reserve` throws. */
+  #reservedEnd = Infinity;
+  #hasOverflowed = false;
 
   constructor(replyBytesMax: number) {
-    super(4096);
+    super();
     this.#replyBytesMax = replyBytesMax;
   }
 
-  /** Must be called before each reply. */
-  beginReply(isWrite: boolean): void {
-    this.#end = isWrite ? Infinity : this.length + this.#replyBytesMax;
+  /** True if a command of the current reply has exceeded the limit. */
+  get hasOverflowed(): boolean {
+    return this.#hasOverflowed;
   }
 
+  /** Must be called before each reply. */
+  beginReply(): void {
+    this.#end = this.length + this.#replyBytesMax;
+    this.#hasOverflowed = false;
+    this.endCommand();
+  }
+  /** Called before each command of the reply. `mayFail`: an exception can interrupt it anywhere. */
+  beginCommand(mayFail: boolean): void {
+    this.#end = Math.max(this.#end, this.length + BRIEF_BYTES);
+    if (mayFail) this.#reservedEnd = this.#end;
+  }
+  endCommand(): void {
+    this.#reservedEnd = Infinity;
+  }
+
+  /** Throws `ReplyTooLarge` unless the reply has room for `count` more bytes. */
+  checkRoom(count: number): void {
+    if (this.length + count > this.#end) this.#overflow();
+  }
   override reserve(count: number): void {
-    if (this.length + count > this.#end) throw new ReplyTooLarge(this.#replyBytesMax);
+    if (this.length + count > this.#reservedEnd) this.#overflow();
     super.reserve(count);
+  }
+  #overflow(): never {
+    // Otherwise each command of a long transaction could fill the room again, only to fail.
+    if (this.#hasOverflowed) this.#end = 0;
+    this.#hasOverflowed = true;
+    this.endCommand();
+    throw new ReplyTooLarge(this.#replyBytesMax);
   }
 }

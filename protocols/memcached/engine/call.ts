@@ -2,6 +2,7 @@ import { decodeLatin1 } from "../../../core/lib/bytes.ts";
 import type { ItemWriter } from "../../../core/pipeline/reply_writer.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
+import type { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 
 /**
  * A Memcached command in execution. The protocol has validated the arguments. Reused for every command; arguments are
@@ -11,6 +12,8 @@ export class ItemCall {
   declare request: Request;
   /** The current Unix time in ms. */
   now = 0;
+  /** The buffer of the reply, if that has a limit. */
+  limited: ReplyWriter | undefined;
 
   /** `itemBytesMax` limits the combined size of a key and its value. */
   constructor(readonly items: Items, readonly out: ItemWriter, readonly itemBytesMax: number) {}

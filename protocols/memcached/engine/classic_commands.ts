@@ -15,7 +15,12 @@ function get({ items, out, request, arg }: ItemCall, withCas: boolean): void {
 }
 
 /** Returns the value even if the new expiry is in the past. */
-function getAndTouch({ items, out, request, arg, number }: ItemCall, withCas: boolean): void {
+function getAndTouch({ items, out, limited, request, arg, number }: ItemCall, withCas: boolean): void {
+  // A reply that is too large must fail before the first item is touched. A single item always fits.
+  const hasSeveralKeys = request.argCount > request.keyArg + 1;
+  for (let i = request.keyArg, bytes = 0; hasSeveralKeys && i < request.argCount; i++) {
+    if (items.load(arg(i)) !== 0) limited?.checkRoom(bytes += items.value.length);
+  }
   const expiresAt = items.expiryOf(number(1));
   for (let i = request.keyArg; i < request.argCount; i++) {
     const key = arg(i);

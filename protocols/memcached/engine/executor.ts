@@ -3,6 +3,7 @@ import type { ItemWriter } from "../../../core/pipeline/reply_writer.ts";
 import { Access, type Command, type Request } from "../../../core/pipeline/request.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { ReplyTooLarge, ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { inspectCommand, itemCommand, keysCommand } from "../commands.ts";
 import { inspect } from "../inspection.ts";
 import { listKeys, readItem } from "../listing.ts";
@@ -60,7 +61,17 @@ export class MemcachedExecutor implements Executor {
     this.#call.now = this.#engine.clock.wall();
     usage.setTime(this.#call.now);
     usage.isReading = request.command.access === Access.Read;
-    handler(this.#call);
+    const start = out.length;
+    const limited = this.#call.limited = out instanceof ReplyWriter ? out : undefined;
+    limited?.beginCommand(usage.isReading);
+    try {
+      handler(this.#call);
+    } catch (error) {
+      if (!(error instanceof ReplyTooLarge)) throw error;
+      out.length = start;
+      this.#writer.line(`SERVER_ERROR Storage: ${error.message}`);
+    }
+    limited?.endCommand();
     usage.isReading = false;
   }
 

@@ -11,7 +11,7 @@ import {
   type ExecuteTask,
   type KeyRange,
 } from "../../../core/effects/replica_datastore.ts";
-import { ByteWriter, decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Access, type Request } from "../../../core/pipeline/request.ts";
 import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
@@ -21,6 +21,7 @@ import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { EngineLogs } from "../../../core/storage/embedded/replica/engine_logs.ts";
 import { EngineReplica, mayBeTorn } from "../../../core/storage/embedded/replica/engine_replica.ts";
+import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { rewriteCommand } from "../commands.ts";
 import { keyAt } from "../inspection.ts";
 import { isError } from "../reply_parser.ts";
@@ -66,13 +67,14 @@ function itemOf({ items }: Engine, key: Uint8Array): Item | undefined {
 class ItemReplica extends EngineReplica {
   readonly #host: ReplicaHost;
   readonly #requests = new RequestReader();
-  readonly #out = new ByteWriter(1024);
+  readonly #out: ReplyWriter;
   readonly #reply = new Reply();
   /** The effects of the current command, starting with the deletions of expired or evicted keys. */
   readonly #effects = EffectList.reused();
 
   constructor(host: ReplicaHost, range: KeyRange) {
     super(host, range);
+    this.#out = new ReplyWriter(host.replyBytesMax);
     this.#host = host;
   }
 
@@ -177,7 +179,8 @@ class ItemReplica extends EngineReplica {
   #run(request: Request): Reply {
     const { executor, stats } = this.#host;
     const out = this.#out;
-    out.clear();
+    out.reset();
+    out.beginReply();
     executor.execute(request, 0, out);
     stats.countRequest(request);
     stats.countReply(request.command.access === Access.Write, out.length);

@@ -1,6 +1,7 @@
 /** Commands with a list of fields, `FIELDS count field [field ...]`: the HEXPIRE family, HGETEX, HSETEX and HGETDEL. */
 import { decodeToZero } from "../../../core/lib/bytes.ts";
 import { CommandError, wrongArgumentCount } from "../../../core/storage/embedded/command_error.ts";
+import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { findKey, readCount } from "./arguments.ts";
@@ -197,6 +198,18 @@ function writeValues(call: Call, id: number, { first, end }: Fields, visit: (fie
   }
 }
 
+/** Fails before any change if the values exceed the limit of a reply. A request can name a field many times. */
+function checkRoom(call: Call, id: number, { first, end }: Fields): void {
+  const { dataset: { hashes }, out: { out } } = call;
+  if (!(out instanceof ReplyWriter)) return;
+  let bytes = 0;
+  for (let arg = first; arg < end; arg++) {
+    const element = hashes.find(id, call.arg(arg));
+    if (element !== 0) bytes += hashes.lengthOf(id, element);
+  }
+  out.checkRoom(bytes);
+}
+
 // ---- Commands
 /** `HEXPIRE key time [NX | XX | GT | LT] FIELDS ...` and its variants with other units. */
 function expireBy(command: string, unit: TimeUnit): Handler {
@@ -256,6 +269,7 @@ export function hgetdel(call: Call): void {
 export function hgetex(call: Call): void {
   const id = findKey(call, 1, KeyType.Hash);
   const options = readOptions(call, "hgetex");
+  checkRoom(call, id, options);
   const change = new HashChange(call, id);
   writeValues(call, id, options, (field) => {
     if (options.hasAlternative) change.persist(field);

@@ -9,10 +9,12 @@ import type { SpanContext } from "../../../core/contracts/spanning.ts";
 import type { AwayKeys } from "../../../core/effects/replica_datastore.ts";
 import { ByteWriter, equalBytes, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { type Failure, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import { replyTooLarge } from "../../../core/pipeline/reply_buffer.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { NO_TOUCH } from "../../../core/pipeline/session.ts";
 import { Engine, IN_MEMORY } from "../../../core/storage/embedded/engine.ts";
+import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { SeededRandom } from "../../../core/system/random.ts";
 import type { ScriptDenial } from "../acl/script_denials.ts";
@@ -63,13 +65,19 @@ type ScratchProtocol = RedisCommands & Pick<RunParts, "table" | "effects">;
 
 export class Scratch {
   readonly #parts: RunParts;
+  readonly #replyBytesMax: number;
   /** The time and the random numbers of the run. */
   #now = 0;
   #random = new SeededRandom(0);
   #libraries: Uint8Array = NO_BYTES;
 
   /** `datastore` has the commands and the version of the node's datastore. */
-  constructor(protocol: ScratchProtocol, datastore: RunParts["table"], { clock, databases }: SpanContext) {
+  constructor(
+    protocol: ScratchProtocol,
+    datastore: RunParts["table"],
+    { clock, databases, replyBytesMax }: SpanContext,
+  ) {
+    this.#replyBytesMax = replyBytesMax;
     const engine = new Engine({
       path: IN_MEMORY,
       databases,
@@ -147,25 +155,30 @@ export class Scratch {
     let isLate = false;
     const isStopped = (now: number) => (isLate ||= now > deadline) || run.hasEnded;
     executor.scriptHooks = { answers, isStopped, nextSeed: () => this.#random.below(2 ** 32) };
-    const replies = commands.map(({ database, words }) => {
+    const replies: Reply[] = [];
+    let room = this.#replyBytesMax;
+    for (const { database, words } of commands) {
       const request = Object.assign(resolvedRequest(table, words), { database, replyFormat });
       if (request.command.publishesTo !== undefined) {
         executor.onMessage!(request);
         // The node writes the real reply to a transaction's message.
-        return replyOf(":0\r\n");
+        replies.push(replyOf(":0\r\n"));
+        continue;
       }
-      const out = new ByteWriter();
-      return answers(request, new RespWriter(out, replyFormat & ~NO_TOUCH))
-        ? replyOf(out.take())
-        : this.#execute(request);
-    });
+      const out = new ReplyWriter(room);
+      out.beginReply();
+      const isAnswered = answers(request, new RespWriter(out, replyFormat & ~NO_TOUCH));
+      const reply = isAnswered ? replyOf(out.take()) : this.#execute(request, out);
+      room -= reply.length;
+      if (out.hasOverflowed || room < 0) return replyTooLarge(this.#replyBytesMax);
+      replies.push(reply);
+    }
     if (isLate) return undefined;
     if (run.refusal !== undefined) return typeof run.refusal === "string" ? new Problem(run.refusal) : run.refusal;
     return { replies, writes: run.writes, messages, denials, hasFlushed: run.hasFlushed };
   }
-  #execute(request: Request): Reply {
+  #execute(request: Request, out = new ByteWriter()): Reply {
     const { executor, table } = this.#parts;
-    const out = new ByteWriter();
     // Use a transaction, so that the recorder sees all commands and blocking commands don't wait.
     executor.execute(transactionOf(table, request, [request]), request.replyFormat, out);
     return replyOf(out.bytes.slice("*1\r\n".length, out.length));

@@ -30,6 +30,7 @@ function openReplica(path: string, clock: Clock) {
     effects: protocol.effects,
     stats: new DatastoreStats(protocol.commands.length),
     budget: { spend() {}, watch() {}, isOverdue: false },
+    replyBytesMax: Infinity,
     inNextTurn: (run) => run(),
     pause: (_ms, run) => run(),
     onFailure: fail,

@@ -2,13 +2,14 @@
  * The reply to a command of a script, as a Lua value for the script, and in the wire format for the replication log:
  * the effect of a command such as SPOP depends on it.
  */
-import { ByteWriter } from "../../../../core/lib/bytes.ts";
 import type { ReusableValueWriter } from "../../../../core/pipeline/reply_writer.ts";
+import { ReplyWriter } from "../../../../core/storage/embedded/reply_batch.ts";
 import { RespWriter } from "../../wire/encode.ts";
+import { MESSAGE_BYTES_MAX } from "./values.ts";
 
 export class RecordedReply implements ReusableValueWriter {
   /** The reply in the wire format. */
-  readonly out = new ByteWriter(64);
+  readonly out = new ReplyWriter(MESSAGE_BYTES_MAX);
   replyFormat = 0;
   readonly #wire = new RespWriter(this.out, 0);
   #lua: ReusableValueWriter = this.#wire;
@@ -16,7 +17,8 @@ export class RecordedReply implements ReusableValueWriter {
   /** The next reply also goes to `lua`. */
   begin(lua: ReusableValueWriter): this {
     this.#lua = lua;
-    this.out.clear();
+    this.out.reset();
+    this.out.beginReply();
     this.#wire.replyFormat = this.replyFormat = lua.replyFormat;
     return this;
   }

@@ -6,6 +6,7 @@ import { assert } from "../../../../core/lib/assert.ts";
 import { ByteWriter, decode, decodeToZero, DOLLAR, STAR } from "../../../../core/lib/bytes.ts";
 import { Access, type Command, Request } from "../../../../core/pipeline/request.ts";
 import { CommandError, outOfMemory } from "../../../../core/storage/embedded/command_error.ts";
+import { ReplyTooLarge } from "../../../../core/storage/embedded/reply_batch.ts";
 import { denialText, markerOf, type ScriptDenial } from "../../acl/script_denials.ts";
 import type { User } from "../../acl/user.ts";
 import type { RedisCommand } from "../../commands/command_table.ts";
@@ -181,6 +182,7 @@ export class ScriptRunner {
       else call.out.error(this.#withDenial(describeError(lua, name, this.host.dialect)));
     } catch (error) {
       if (error instanceof CommandError && !this.#isInCommand) throw error;
+      if (error instanceof ReplyTooLarge) throw new CommandError(this.#undo(savepoint, error.message));
       throw new CommandError(this.#undo(savepoint, this.#crash(lua, error)));
     } finally {
       while (this.#denials.length > 0) this.host.onCaughtDenial(this.#denials.shift()!);

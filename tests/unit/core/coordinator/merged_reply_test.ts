@@ -30,7 +30,7 @@ function setUp(memory = replyMemory()) {
   const shared = queueParts(protocol, { measures });
   const queue = new ReplyQueue(out, { onSpace() {} }, shared);
   const pool: CountingPool = new CountingPool(() => new MergedReply(parts), 10);
-  const parts: MergedReplyParts = { protocol, pool, memory, retries: shared.retries };
+  const parts: MergedReplyParts = { protocol, pool, memory, replyBytesMax: Infinity, retries: shared.retries };
   /** Splits a request with `partOf.length` keys: key i is in part `partOf[i]`. */
   const begin = (merge: Merge, partOf: readonly number[], quiet = 0) => {
     const merged = pool.acquire();

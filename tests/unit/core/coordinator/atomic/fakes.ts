@@ -183,12 +183,20 @@ export class FakeNode implements SpanParts {
   readonly publish = unused;
   readonly countReceivers = unused;
   readonly onFlush = unused;
+  readonly replyBytesMax = Infinity;
   view = clusterOf();
   readonly cluster = () => this.view;
   readonly planner: Planner;
   readonly #queueParts = queueParts(protocol);
   readonly merged: Pool<MergedReply> = new Pool(
-    () => new MergedReply({ protocol, pool: this.merged, memory: replyMemory(), retries: this.#queueParts.retries }),
+    () =>
+      new MergedReply({
+        protocol,
+        pool: this.merged,
+        memory: replyMemory(),
+        replyBytesMax: Infinity,
+        retries: this.#queueParts.retries,
+      }),
     100,
   );
 

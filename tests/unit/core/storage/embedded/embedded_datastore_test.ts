@@ -211,7 +211,7 @@ Deno.test("EmbeddedDataStore.send() fails only the request whose reply is too la
   await settled();
   const problem = "The reply is larger than 1048576 bytes, the limit set by buffer_budget";
   const bulk = `$400000\r\n${value}`;
-  assertEquals(sink.calls, ["0: +OK", `1: *2\r\n${bulk}\r\n${bulk}`, `2! Storage: ${problem}`, `3: ${bulk}`]);
+  assertEquals(sink.calls, ["0: +OK", `1: *2\r\n${bulk}\r\n${bulk}`, `2: -ERR Storage: ${problem}`, `3: ${bulk}`]);
   assertEquals(store.stats.server_err, 0);
 });
 
