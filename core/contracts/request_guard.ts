@@ -24,6 +24,11 @@ export interface StallReport {
   readonly address: string;
   /** `ended`: the request was merely slow. */
   readonly state: "running" | "crashed" | "ended";
+  /**
+   * True if the request explains why its node would go down next: the watchdog is about to end the process, memory has
+   * surged, or the server has been silent for too long.
+   */
+  readonly isFatal: boolean;
   /** The command's name, its script if it runs one, and its first keys, in latin-1. */
   readonly subject: readonly string[];
   /** How long the request has run. */

@@ -69,6 +69,8 @@ export const callSchema = variant("type", [
     ...sender,
     stall: string(),
     state: picklist(["running", "crashed", "ended"]),
+    // Release 0.7 repeats its reports too rarely to prove a stall.
+    isFatal: optional(boolean(), true),
     subject: pipe(array(pipe(string(), maxLength(SLOT.wordBytesMax))), minLength(1), maxLength(SLOT.wordsMax)),
     ms: number(),
     client: string(),

@@ -12,8 +12,10 @@
  */
 
 const TICK_MS_MAX = 100;
-/** A report is repeated, because a peer may have missed it or restarted, and forgets it after a while. */
-const REPEAT_MS = 2_000;
+/** Repeated reports prove that a node which counts as down is stalled, not dead (core/node/stalls/suspects.ts). */
+const REPEAT_MS = 500;
+/** A process that is killed after one request has added this much memory has probably run out of it. */
+const SURGE_BYTES = 256 * 2 ** 20;
 /** The limit for a call and for the last line of the log. */
 const WAIT_MS = 1_000;
 const SHOWN_BYTES_MAX = 64;
@@ -33,7 +35,7 @@ let callCount = 0;
 await watch();
 
 async function watch() {
-  let [sequence, beats, requestMs, stuckMs, reportAtMs] = [0, 0, 0, 0, 0];
+  let [sequence, beats, requestMs, stuckMs, reportAtMs, rssBefore] = [0, 0, 0, 0, 0, 0];
   /** @type {StallReport | undefined} */
   let stall;
   for (;;) {
@@ -49,7 +51,7 @@ async function watch() {
     requestMs = sequence === lastSequence && (sequence & 1) === 1 ? requestMs + tickMs : 0;
     if (requestMs === 0) {
       if (stall) void tell({ ...stall, state: "ended" });
-      [stall, reportAtMs] = [undefined, 0];
+      [stall, reportAtMs, rssBefore] = [undefined, 0, 0];
     }
     if (settings === undefined) continue;
     if (Atomics.load(integers, slot.isCrashing) === 1) {
@@ -57,10 +59,14 @@ async function watch() {
       Atomics.store(integers, slot.isCrashing, 0);
       return void Atomics.notify(integers, slot.isCrashing);
     }
-    if (requestMs >= Math.max(reportAtMs, settings.reportMs - 1)) {
+    const rss = requestMs === 0 ? 0 : Deno.memoryUsage().rss;
+    const hasSurged = rss - (rssBefore ||= rss) >= SURGE_BYTES;
+    const isFirstSurge = hasSurged && stall?.isFatal !== true;
+    if (isFirstSurge || requestMs >= Math.max(reportAtMs, settings.reportMs - 1)) {
       // A transaction's subject changes with its command, so the memory is read each time.
       const { subject } = readSlot(settings);
-      void tell(stall = Object.assign(stall ?? readSlot(settings), { subject, ms: requestMs }));
+      stall = Object.assign(stall ?? readSlot(settings), { subject, ms: requestMs });
+      void tell(isFirstSurge ? Object.assign(stall, { isFatal: true }) : stall);
       reportAtMs = requestMs + REPEAT_MS;
     }
     if (log && settings.exitMs > 0 && stuckMs >= settings.exitMs) return await exit(stuckMs, stall, log);
@@ -85,7 +91,7 @@ function readMailbox() {
 function readSlot({ address }) {
   const subject = readWords(slot.subjectOffset, Atomics.load(integers, slot.end));
   const [client = ""] = readWords(slot.clientOffset, slot.clientOffset + 1);
-  return { stall: crypto.randomUUID(), address, state: "running", subject, ms: 0, client };
+  return { stall: crypto.randomUUID(), address, state: "running", isFatal: false, subject, ms: 0, client };
 }
 /** @type {(start: number, end: number) => string[]} */
 function readWords(start, end) {
@@ -184,6 +190,7 @@ async function exit(ms, stall, { format, path }) {
   }\n`);
   const stream = format === "worker" ? Deno.stdout : Deno.stderr;
   await within(path === undefined ? stream.write(line).then(() => {}) : Deno.writeFile(path, line, { append: true }));
+  if (stall) await tell({ ...stall, isFatal: true });
   // `Deno.exit` would end only this thread.
   Deno.kill(Deno.pid, Deno.pid === 1 ? abortSignal : "SIGKILL");
 }

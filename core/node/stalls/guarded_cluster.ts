@@ -60,6 +60,9 @@ export class NodeCluster implements GuardedCluster {
   isDown(address: string): boolean {
     return this.#members.some((node) => addressOf(node) === address && this.#node.logs.status.isDown(node));
   }
+  hasStopped(address: string): boolean {
+    return this.#members.some((node) => addressOf(node) === address && this.#node.logs.status.hasStopped(node));
+  }
   isComplete(): boolean {
     const { status } = this.#node.logs;
     return this.#members.every((node) => !status.isDown(node) && status.hasAllKeysAt(node) !== false);

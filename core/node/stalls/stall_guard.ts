@@ -23,7 +23,7 @@ import { describeSubject, type Subject, type SubjectProtocol, Subjects, writeWor
 import { type Suspect, type SuspectCluster, Suspects, verbOf } from "./suspects.ts";
 
 /** A server that runs a slow request counts as down after 7 s (storage/server_work.ts). The report must come first. */
-export const SERVER_REPORT_MS = 3_000;
+export const SERVER_REPORT_MS = 5_000;
 const CLIENT_BYTES_MAX = SLOT.subjectOffset - SLOT.clientOffset - 1;
 
 export interface GuardedCluster extends SuspectCluster {
@@ -113,7 +113,7 @@ export class StallGuard implements RequestGuard {
     const { subject, since } = followed;
     const stall = followed.stall ??= `server ${cluster.settings.address} ${clock.wall()}`;
     const client = state === "ended" ? "" : this.#findClient(subject);
-    watchdog.report({ stall, state, subject, client, ms: Math.round(clock.now() - since) });
+    watchdog.report({ stall, state, isFatal: true, subject, client, ms: Math.round(clock.now() - since) });
   }
 
   // ---- Other nodes' requests
@@ -132,7 +132,7 @@ export class StallGuard implements RequestGuard {
     return this.#suspects.isEmpty ? undefined : this.#judge(request);
   }
   #judge(request: Request): Failure | undefined {
-    return this.#suspects.refusalOf((subject) => this.#subjects.has(request, subject));
+    return this.#suspects.refusalOf((subject) => this.#subjects.has(request, subject), this.#parts.clock.now());
   }
 
   /** To be called a few times per second. */

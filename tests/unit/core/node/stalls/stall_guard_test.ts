@@ -5,7 +5,7 @@ import { decode } from "../../../../../core/lib/bytes.ts";
 import { exitMsOf } from "../../../../../core/node/stalls/guarded_cluster.ts";
 import { SERVER_REPORT_MS, StallGuard } from "../../../../../core/node/stalls/stall_guard.ts";
 import { readWords } from "../../../../../core/node/stalls/subject.ts";
-import { KEEP_MS, SUSPECTS_MAX } from "../../../../../core/node/stalls/suspects.ts";
+import { KEEP_MS, PROOF_MS, SUSPECTS_MAX } from "../../../../../core/node/stalls/suspects.ts";
 import type { Request } from "../../../../../core/pipeline/request.ts";
 import { createRedis } from "../../../../../protocols/redis/datastore.ts";
 import type { RedisProtocol } from "../../../../../protocols/redis/protocol/mod.ts";
@@ -19,7 +19,13 @@ const HASH = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db";
 function setUp() {
   const protocol = createRedis().protocol as RedisProtocol;
   const memory = new SharedArrayBuffer(SLOT.bytes);
-  const world = { now: 0, down: new Set<string>(), isRecorder: true, waiting: new Map<string, Request>() };
+  const world = {
+    now: 0,
+    down: new Set<string>(),
+    stopped: new Set<string>(),
+    isRecorder: true,
+    waiting: new Map<string, Request>(),
+  };
   const [events, slowLog, reports]: [string[], string[], Omit<StallReport, "address">[]] = [[], [], []];
   const guard = new StallGuard({
     protocol,
@@ -27,6 +33,7 @@ function setUp() {
     cluster: {
       settings: { address: "10.0.0.2:8101", peers: [STALLED], reportMs: 333, exitMs: 0 },
       isDown: (address) => world.down.has(address),
+      hasStopped: (address) => world.stopped.has(address),
       isComplete: () => world.down.size === 0,
       isRecorder: () => world.isRecorder,
       findClient: (test) => [...world.waiting].find(([, request]) => test(request))?.[0] ?? "",
@@ -49,7 +56,16 @@ function setUp() {
     request,
     transaction: (...commands: Request[]) => transactionOf(protocol.table, commands[0]!, commands),
     report: (subject: readonly string[], others: Partial<StallReport> = {}) =>
-      guard.receive({ stall: "1", address: STALLED, state: "running", subject, ms: 400, client: "", ...others }),
+      guard.receive({
+        stall: "1",
+        address: STALLED,
+        state: "running",
+        isFatal: false,
+        subject,
+        ms: 400,
+        client: "",
+        ...others,
+      }),
     isRefused: (...words: string[]) => guard.refusalOf(request(...words)) !== undefined,
     /** What the watchdog sees: the client and the subject of the running request. */
     running() {
@@ -118,6 +134,47 @@ Deno.test("StallGuard refuses a request only after its node is down, and until t
   assertEquals(isRefused("SORT", "list"), false);
 });
 
+Deno.test("StallGuard doesn't blame a request whose node has died", () => {
+  for (const hasClosedPort of [true, false]) {
+    const { guard, world, events, report, isRefused } = setUp();
+    report(["sort", "list"]);
+    world.down.add(STALLED);
+    if (hasClosedPort) world.stopped.add(STALLED);
+    // It was on its way when the node died.
+    report(["sort", "list"]);
+    assertEquals(isRefused("SORT", "list"), !hasClosedPort);
+    guard.update(world.now = PROOF_MS);
+    assertEquals([isRefused("SORT", "list"), events], [false, []]);
+  }
+});
+
+Deno.test("StallGuard keeps refusing a proven stall after its node has exited", () => {
+  const proofs: Record<string, (report: ReturnType<typeof setUp>["report"]) => void> = {
+    "reports while the node is down": (report) => void [report(["sort", "list"]), report(["sort", "list"])],
+    "a fatal report": (report) => void report(["sort", "list"], { isFatal: true }),
+    "a second death": (report) => void report(["sort", "list"], { stall: "2" }),
+  };
+  for (const [name, prove] of Object.entries(proofs)) {
+    const { guard, world, events, report, isRefused } = setUp();
+    report(["sort", "list"]);
+    world.down.add(STALLED);
+    guard.update(0);
+    prove(report);
+    world.stopped.add(STALLED);
+    guard.update(world.now = KEEP_MS);
+    assertEquals([isRefused("SORT", "list"), events.length], [true, 1], name);
+  }
+});
+
+Deno.test("StallGuard doesn't take the deaths during two different requests for a proof", () => {
+  const { guard, world, report, isRefused } = setUp();
+  report(["sort", "a"]);
+  report(["sort", "b"], { stall: "2" });
+  world.down.add(STALLED);
+  guard.update(world.now = PROOF_MS);
+  assertEquals([isRefused("SORT", "a"), isRefused("SORT", "b")], [false, false]);
+});
+
 Deno.test("StallGuard recognizes a script by its text, by its hash, and inside a transaction", () => {
   const { guard, world, request, transaction, report, isRefused } = setUp();
   report(["evalsha", HASH, "k"]);
@@ -145,7 +202,7 @@ Deno.test("StallGuard forgets a request some time after its last report, and the
   report(["get", "k"]);
   world.now = 1_000;
   report(["get", "k"]);
-  guard.update(KEEP_MS + 1_000);
+  guard.update(world.now = KEEP_MS + 1_000);
   assertEquals(isRefused("GET", "k"), true);
   guard.update(KEEP_MS + 1_001);
   assertEquals(isRefused("GET", "k"), false);
@@ -162,15 +219,19 @@ Deno.test("StallGuard records a blamed request once, with the client that waits 
   guard.update(250);
   assertEquals(events, []);
   world.down.add(STALLED);
-  guard.update(600);
+  guard.update(world.now = 600);
   report(["sort", "list"]);
-  guard.update(850);
+  guard.update(700);
+  assertEquals(events, []);
+  report(["sort", "list"]);
+  guard.update(1_200);
+  guard.update(1_300);
   assertEquals(events, [`refuses SORT "list", which has stalled ${STALLED} by 10.1.0.1:2`]);
   assertEquals(slowLog, ["1000000 sort list by 10.1.0.1:2"]);
 
   world.isRecorder = false;
-  report(["get", "k"], { stall: "2" });
-  guard.update(1_100);
+  report(["get", "k"], { stall: "2", isFatal: true });
+  guard.update(1_400);
   assertEquals(events.length, 1);
 });
 
