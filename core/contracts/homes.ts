@@ -8,6 +8,11 @@ import type { Definition } from "./cluster_state.ts";
 
 /** The `Definition.kind` of a rule. */
 export const HOME = "home";
+/**
+ * The `Definition.kind` of the one record that stands in for all removed rules. Its value lists the names of the rules
+ * up to its time that still count.
+ */
+export const KEPT_HOMES = "kept homes";
 
 /** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
 export type HomeKeys =
@@ -60,11 +65,17 @@ export function ruleOf({ name, value, at }: Definition): HomeRule {
   return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
 }
 
+export function isRemoved({ home, isMoving }: HomeRule): boolean {
+  return home === null && !isMoving;
+}
+/** True for a rule, and for the record of the kept ones. */
+export function concernsHomes({ kind }: Definition): boolean {
+  return kind === HOME || kind === KEPT_HOMES;
+}
+
 /** True if any of the rules among these definitions applies to keys. */
 export function hasHomes(definitions: readonly Definition[] = []): boolean {
-  return definitions.filter(({ kind }) => kind === HOME).map(ruleOf).some((rule) =>
-    rule.home !== null || rule.isMoving
-  );
+  return definitions.filter(({ kind }) => kind === HOME).map(ruleOf).some((rule) => !isRemoved(rule));
 }
 
 /** A prefix as operators read and type it: in UTF-8. */
@@ -108,7 +119,7 @@ export class HomeTable {
   readonly #all: HomeRule | undefined;
 
   constructor(rules: readonly HomeRule[]) {
-    this.rules = rules.filter(({ home, isMoving }) => home !== null || isMoving);
+    this.rules = rules.filter((rule) => !isRemoved(rule));
     this.#all = this.rules.find(({ keys }) => keys.type === "all");
     const prefixes: PrefixRule[] = [];
     for (const rule of this.rules) {

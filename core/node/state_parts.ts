@@ -23,7 +23,7 @@ interface StateOwner extends NodeView {
   readonly map: ClusterMapManager;
   readonly partitioner: Partitioner;
   readonly homes: { use: StateParts["useHomes"] };
-  readonly homeMoves: { answer: StateParts["answerHome"] };
+  readonly homeMoves: { readonly isChanging: boolean; answer: StateParts["answerHome"] };
   readonly ring: NodeView["ring"] & { readonly latest: Topology };
 }
 
@@ -49,6 +49,7 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
     links: { nodes, send: (peer, text) => node.logs.sendState(peer, text) },
     // A single node without a file has nothing to keep, and may share its server with other such nodes.
     isAllowed: () => node.logs.version.allows(feature) && (hasFile || node.logs.routing.isAgreed),
+    mayDropDeletions: () => node.logs.version.allows(Feature.DroppedDeletions),
     hasMemberWithout() {
       const { version } = node.logs;
       if (version.hasLeaderlessMember) return true;
@@ -66,6 +67,7 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
     },
     useHomes: (definitions, text) => node.homes.use(definitions, text),
     answerHome: (call) => node.homeMoves.answer(call),
+    isChangingHome: () => node.homeMoves.isChanging,
     createKeeper: (host) => protocol.keepDefinitions?.(host),
   };
 }

@@ -1,6 +1,14 @@
 /** Makes this node's clients and primaries follow the rules for homes (docs/internals/homes.md). */
 import type { Definition } from "../../contracts/cluster_state.ts";
-import { describeKeys, type HomeRule, HomeTable, keysOfRule, ruleNameOf, ruleOf } from "../../contracts/homes.ts";
+import {
+  describeKeys,
+  type HomeRule,
+  HomeTable,
+  isRemoved,
+  keysOfRule,
+  ruleNameOf,
+  ruleOf,
+} from "../../contracts/homes.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import { HomeRoutes } from "../../coordinator/home_routes.ts";
 import type { Planner } from "../../coordinator/planner.ts";
@@ -36,7 +44,7 @@ export interface HomesNode {
 export class Homes {
   readonly #node: HomesNode;
   readonly #planner: Pick<Planner, "levelOf" | "needsGuard">;
-  /** By name, with the removed ones. */
+  /** By name, with the removed ones that haven't been dropped yet. */
   #rules: ReadonlyMap<string, HomeRule> = new Map();
   /** By name: the times of the moves that have been announced, but haven't begun. Only clients follow them. */
   readonly #announced = new Map<string, number>();
@@ -53,14 +61,11 @@ export class Homes {
 
   /** The stored rules that apply to any key. */
   get rules(): readonly HomeRule[] {
-    return [...this.#rules.values()].filter(({ home, isMoving }) => home !== null || isMoving);
+    return [...this.#rules.values()].filter((rule) => !isRemoved(rule));
   }
   /** The last change of the rule with this name, even if that has removed it. */
   ruleNamed(name: string): HomeRule | undefined {
     return this.#rules.get(name);
-  }
-  get nameCount(): number {
-    return this.#rules.size;
   }
 
   /** To be called when the stored rules have changed, before any other message is handled. `text` tells them to peers. */

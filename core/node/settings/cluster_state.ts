@@ -24,7 +24,7 @@ import type {
   Turn,
 } from "../../contracts/cluster_state.ts";
 import type { Credential } from "../../contracts/credential.ts";
-import { hasHomes, HOME } from "../../contracts/homes.ts";
+import { concernsHomes, hasHomes, HOME } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
 import type { Replica } from "../../contracts/replica.ts";
@@ -35,6 +35,7 @@ import type { Session } from "../../pipeline/session.ts";
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import { DEFINITION_BYTES_MAX, Definitions } from "./definitions.ts";
+import { Deletions } from "./deletions.ts";
 import {
   type Answer,
   type Answers,
@@ -65,7 +66,7 @@ export interface StateParts {
   readonly settings: {
     readonly all: readonly Setting[];
     readonly credentials: { readonly all: readonly Credential[] } | undefined;
-    readonly users: Pick<SharedUsers, "changes" | "digest" | "latest" | "receive">;
+    readonly users: Pick<SharedUsers, "changes" | "digest" | "latest" | "receive" | "droppable" | "drop">;
     readonly applying: Promise<unknown>;
     merge(changes: Changes): void;
     write(): boolean;
@@ -78,6 +79,8 @@ export interface StateParts {
   readonly id: string;
   /** True if the cluster has agreed on a version in which all its members have the state. */
   isAllowed(): boolean;
+  /** True if the cluster version allows `Feature.DroppedDeletions`. */
+  mayDropDeletions(): boolean;
   /** True if a member is known to lack the state, because of its release or its kind of replication. */
   hasMemberWithout(): boolean;
   /** Resolves to true once the changes that `settings.write` accepted are stored. */
@@ -98,6 +101,7 @@ export interface StateParts {
   /** Called with all rules for homes as soon as one has changed. `text` must reach each peer before any other message. */
   useHomes(definitions: readonly Definition[], text: string): void;
   answerHome(call: HomeCall): Promise<Answer>;
+  isChangingHome(): boolean;
 }
 
 export class ClusterState implements StateChanges {
@@ -106,6 +110,7 @@ export class ClusterState implements StateChanges {
   readonly #applied: Map<string, string>;
   readonly #calls: StateCalls;
   readonly #turns: Turns;
+  readonly #deletions: Deletions;
   readonly #keeper: DefinitionKeeper | undefined;
   /** `voting`: this node has had all acknowledged changes. */
   #stage: "unused" | "learning" | "voting";
@@ -127,6 +132,8 @@ export class ClusterState implements StateChanges {
     this.#applied = new Map(Object.entries(stored?.applied ?? {}));
     this.#calls = new StateCalls({ links, clock, answer: (call, peer) => this.#answer(call, peer) });
     this.#turns = new Turns({ links, clock, id, calls: this.#calls, state: this });
+    const { settings: { users }, isChangingHome } = parts;
+    this.#deletions = new Deletions({ links, clock, users, isChangingHome, calls: this.#calls, state: this });
     this.#keeper = parts.createKeeper({
       logger: parts.logger,
       isEmbedded: isEmbedded(parts.datastore),
@@ -202,7 +209,7 @@ export class ClusterState implements StateChanges {
   }
   /** A home is stored before this node says anything else, so that no restart makes it serve the keys again. */
   #mergeDefinitions(definitions: readonly Definition[]): boolean {
-    const hasNewHome = this.#definitions.merge(definitions.filter(({ kind }) => kind === HOME));
+    const hasNewHome = this.#definitions.merge(definitions.filter(concernsHomes));
     if (!this.#definitions.merge(definitions) && !hasNewHome) return false;
     this.onChanged();
     if (hasNewHome) {
@@ -212,8 +219,9 @@ export class ClusterState implements StateChanges {
     return true;
   }
   #useHomes(): void {
-    const definitions = this.#definitions.all.filter(({ kind }) => kind === HOME);
-    if (definitions.length > 0) this.#parts.useHomes(definitions, noticeOf({ type: "homes", definitions }));
+    const definitions = this.#definitions.all.filter(concernsHomes);
+    const rules = definitions.filter(({ kind }) => kind === HOME);
+    if (definitions.length > 0) this.#parts.useHomes(rules, noticeOf({ type: "homes", definitions }));
   }
 
   // ---- Changes
@@ -293,6 +301,7 @@ export class ClusterState implements StateChanges {
   }
   async #answer(call: Call, peer: number | undefined): Promise<Answer> {
     if (call.type === "inspect") return { found: await this.#inspect() };
+    if (call.type === "settle") return await this.#deletions.answer(call.changes);
     if (call.type === "homes") {
       this.#mergeDefinitions(call.definitions);
       return { agrees: await this.isStored() };
@@ -369,13 +378,14 @@ export class ClusterState implements StateChanges {
       this.store();
     }
     this.#syncAll();
+    if (this.isComplete && this.isSettled && this.#parts.mayDropDeletions()) this.#deletions.update();
     if (this.#runCount === 0) void this.#keepDefinitions();
   }
   /** A node without the state has joined. Its changes of definitions go straight to the datastores. */
   #stopUsing(): void {
     const { logger, useHomes } = this.#parts;
     if (hasHomes(this.#definitions.all)) logger.warn("dropped the rules for homes: the cluster is leaderless now");
-    if (this.#definitions.valuesOf(HOME).size > 0) useHomes([], noticeOf({ type: "homes", definitions: [] }));
+    if (this.#definitions.all.some(concernsHomes)) useHomes([], noticeOf({ type: "homes", definitions: [] }));
     this.#stage = "unused";
     this.#definitions.clear();
     this.#applied.clear();

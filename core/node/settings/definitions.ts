@@ -1,6 +1,7 @@
 /** The definitions of a cluster, such as its function libraries. For each name, one change wins (precedence.ts). */
 import { createHash } from "node:crypto";
 import type { Definition } from "../../contracts/cluster_state.ts";
+import { HOME, KEPT_HOMES } from "../../contracts/homes.ts";
 import { compareChanges } from "../../contracts/precedence.ts";
 
 /** The limit for all names and values together. Each change rewrites the file that has them. */
@@ -30,15 +31,23 @@ export class Definitions {
 
   /** Returns true if any of the changes is new. */
   merge(changes: readonly Definition[]): boolean {
-    let isChanged = false;
-    for (const change of changes) {
-      const last = this.changeOf(change.kind, change.name);
-      if (last !== undefined && compareChanges(change, last) <= 0) continue;
-      this.#changes.set(`${change.kind} ${change.name}`, change);
-      this.#digest = undefined;
-      isChanged = true;
-    }
-    return isChanged;
+    const dropsMore = changes.filter((change) => change.kind === KEPT_HOMES && this.#put(change)).length > 0;
+    const isDropped = this.#findDropped();
+    for (const [key, change] of dropsMore ? this.#changes : []) if (isDropped(change)) this.#changes.delete(key);
+    return changes.filter((change) => !isDropped(change) && this.#put(change)).length > 0 || dropsMore;
+  }
+  #put(change: Definition): boolean {
+    const last = this.changeOf(change.kind, change.name);
+    if (last !== undefined && compareChanges(change, last) <= 0) return false;
+    this.#changes.set(`${change.kind} ${change.name}`, change);
+    this.#digest = undefined;
+    return true;
+  }
+  #findDropped(): (change: Definition) => boolean {
+    const record = this.changeOf(KEPT_HOMES, "");
+    if (record === undefined) return () => false;
+    const kept = new Set<string>(JSON.parse(record.value!));
+    return ({ kind, name, at }) => kind === HOME && at <= record.at && !kept.has(name);
   }
   clear(): void {
     this.#changes.clear();

@@ -39,6 +39,8 @@ export type Call =
   | { readonly type: "abort"; readonly turn: string }
   /** The answer has the digests of what the callee and its datastore use. */
   | { readonly type: "inspect" }
+  /** The callee merges and stores the changes, and answers with its own (deletions.ts). */
+  | { readonly type: "settle"; readonly changes: Changes }
   /** Rules for homes, which the callee merges and stores before it reads on. */
   | { readonly type: "homes"; readonly definitions: readonly Definition[] }
   | HomeCall;
@@ -63,6 +65,8 @@ export interface Answer {
   readonly changes?: Changes | undefined;
   readonly found?: Readonly<Record<string, string>> | undefined;
   readonly home?: HomeOutcome | undefined;
+  /** The deleted users that the callee can do without. */
+  readonly droppable?: readonly string[] | undefined;
 }
 
 const changes = object({
@@ -78,6 +82,7 @@ const call = variant("type", [
   object({ type: literal("commit"), turn: string(), changes }),
   object({ type: literal("abort"), turn: string() }),
   object({ type: literal("inspect") }),
+  object({ type: literal("settle"), changes }),
   object({ type: literal("homes"), definitions: definitionsSchema }),
   object({ type: literal("home"), name: string(), home: nullable(string()), isForced: boolean(), client: string() }),
   object({ type: literal("drain"), name: string(), at: number() }),
@@ -87,6 +92,7 @@ const answer = object({
   highest: optional(number()),
   changes: optional(changes),
   found: optional(record(string(), string())),
+  droppable: optional(array(string())),
   home: optional(union([
     object({ failure: string() }),
     object({ former: optional(nullable(string())), skipped: array(string()) }),

@@ -19,7 +19,7 @@ import type { Protocol } from "../../frontend/protocol.ts";
 import { SendFlags } from "../../contracts/replica.ts";
 import { Reply, type ReplySink } from "../../pipeline/reply.ts";
 import type { NodeReport } from "../../reports/node_report.ts";
-import { UserChanges } from "./user_changes.ts";
+import { nameIn, UserChanges } from "./user_changes.ts";
 import { type AclFile, labelOf, type UserDirectory, type UserSharing } from "../../contracts/users.ts";
 
 export interface SettingsPeer extends Pick<Peer, "up" | "legacy" | "send"> {
@@ -66,6 +66,8 @@ export class SharedUsers implements UserSharing {
   readonly #changes = new UserChanges();
   #latest: Broadcast = { left: 0, waiting: [] };
   #cannotStore = false;
+  /** The users that this node's ACL file may have. Without their deletions, a restart would bring them back. */
+  #filed: ReadonlySet<string | undefined> = new Set();
 
   constructor(node: SharedUsersNode, parts: UserParts) {
     this.#parts = parts;
@@ -81,6 +83,21 @@ export class SharedUsers implements UserSharing {
   }
   get changes(): string {
     return this.#changes.write();
+  }
+
+  /** The deleted users whose deletion this node no longer needs for itself. */
+  get droppable(): readonly string[] {
+    return this.#changes.deleted.filter((name) => !this.#filed.has(name));
+  }
+  /** See `UserChanges.drop`. */
+  drop(names: readonly string[], at: number, isAlone: boolean): void {
+    this.#changes.drop(names, at, isAlone);
+    this.#store();
+  }
+  /** To be called when the ACL file has been read, or is written. A write that fails leaves the `former` users there. */
+  #noteFile(former: Iterable<string | undefined> = []): void {
+    const { auth: { users }, options: { aclFile } } = this.#node;
+    if (aclFile !== undefined) this.#filed = new Set([...former, ...users!.lines.map(nameIn)]);
   }
 
   /** When a client last changed the default user; 0 for never. */
@@ -108,6 +125,7 @@ export class SharedUsers implements UserSharing {
    */
   restore(): void {
     const { options: { aclFile }, logger } = this.#node;
+    this.#noteFile();
     const stored = aclFile?.readChanges();
     if (stored === undefined) return this.#parts.onApplied();
     const { names, wrongLine } = this.#changes.merge(decodeLatin1(stored));
@@ -127,15 +145,17 @@ export class SharedUsers implements UserSharing {
     for (const name of names) this.#changes.set(name, users!.lineOf(name), this.#now, this.#isAgreed);
     if (names.includes(DEFAULT_USER)) this.#parts.onDefaultChanged(this.timeOfDefault);
     this.#store();
-    this.#tell(ChangeKind.Users, this.#changes.write(names));
+    this.#tell(ChangeKind.Users, this.#changes.writeChanges(names));
   }
   loaded(): void {
     const { users } = this.#node.auth;
+    this.#noteFile();
     this.#changes.load(users!.lines, this.#now);
     this.#store();
     this.#tell(ChangeKind.Users, this.#changes.write());
   }
   saved(): void {
+    this.#noteFile(this.#filed);
     this.#tell(ChangeKind.SaveUsers, "");
   }
   whenKnown(sink: ReplySink, target: number): void {
@@ -170,9 +190,10 @@ export class SharedUsers implements UserSharing {
   receive(text: string, source = "another node"): readonly string[] {
     const { auth: { users }, logger } = this.#node;
     if (users === undefined) return [];
+    const { digest } = this;
     const { isLoaded, names } = this.#changes.merge(text);
+    if (this.digest !== digest) this.#store();
     if (!isLoaded && names.length === 0) return [];
-    this.#store();
     if (isLoaded) this.#reload();
     const changed = isLoaded ? this.#changes.names : names;
     this.#apply(changed);
@@ -211,7 +232,7 @@ export class SharedUsers implements UserSharing {
     } catch (error) {
       problem = messageOf(error);
     }
-    if (problem === undefined) return;
+    if (problem === undefined) return this.#noteFile();
     logger.error("the ACL file can't be loaded, so the users of another node are used: {problem}", {
       category: "clients",
       problem,
@@ -220,6 +241,7 @@ export class SharedUsers implements UserSharing {
   }
   save(): void {
     const { auth: { users }, options: { aclFile }, logger } = this.#node;
+    this.#noteFile(this.#filed);
     try {
       aclFile?.write(encodeLatin1(users!.lines.map((line) => `${line}\n`).join("")));
     } catch (error) {
@@ -231,7 +253,8 @@ export class SharedUsers implements UserSharing {
     const { options: { aclFile }, logger } = this.#node;
     this.#parts.store();
     try {
-      aclFile?.writeChanges(encodeLatin1(this.#changes.write()));
+      // The file may be copied to another cluster, whose users it mustn't drop.
+      aclFile?.writeChanges(encodeLatin1(this.#changes.writeChanges()));
       this.#cannotStore = false;
     } catch (error) {
       if (this.#cannotStore) return;

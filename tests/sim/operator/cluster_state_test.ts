@@ -149,6 +149,66 @@ testOn(
   },
 );
 
+function storedNames({ machines }: World, name: string): boolean[] {
+  return machines.map(({ node }) => JSON.stringify(node!.settings.state!.stored).includes(name));
+}
+
+testOn(
+  "a deleted user is dropped once all nodes have seen that",
+  { datacenters: "aaab" },
+  async (world, a, b, _, d) => {
+    await call(a, "ACL SETUSER leaver on", "ACL SETUSER ann on");
+    await b.stop();
+    const oldDisk = world.copy(b.volume!);
+    await start(world, b);
+    world.isolate([d]);
+    assertEquals(await call(a, "ACL DELUSER leaver"), "1");
+    await world.sleep(20_000);
+    assertEquals(storedNames(world, "leaver"), [true, true, true, true]);
+    world.isolate([]);
+    await world.sleep(20_000);
+    assertEquals(storedNames(world, "leaver"), [false, false, false, false]);
+
+    await b.stop();
+    b.volume = oldDisk;
+    await start(world, b);
+    await world.sleep(3000);
+    await assertAll(world, "ACL USERS", '["ann","default"]');
+    assertEquals(storedNames(world, "leaver"), [false, false, false, false]);
+    await call(d, "ACL SETUSER leaver on");
+    await assertAll(world, "ACL USERS", '["ann","default","leaver"]');
+  },
+);
+
+testOn("a lone node drops a deleted user", { datacenters: "a" }, async (world, a) => {
+  await call(a, "ACL SETUSER leaver on", "ACL SETUSER ann on", "ACL DELUSER leaver");
+  await world.sleep(10_000);
+  assertEquals(storedNames(world, "leaver"), [false]);
+  await a.stop();
+  await start(world, a);
+  assertEquals([await call(a, "ACL USERS"), storedNames(world, "leaver")], ['["ann","default"]', [false]]);
+});
+
+testOn("a removed rule for a home is dropped, and stays so", { datacenters: "aaab" }, async (world, a, b, _, d) => {
+  const homes = () => world.machines.map(({ node }) => node!.homes.rules.map(({ home }) => home).join());
+  for (const line of ["home kept: a", "home gone: b"]) assertEquals(await a.run(line, 60_000), undefined);
+  await b.stop();
+  const oldDisk = world.copy(b.volume!);
+  await start(world, b);
+  assertEquals(await a.run("home gone: --undo", 60_000), undefined);
+  await world.sleep(15_000);
+  assertEquals(storedNames(world, "gone:"), [false, false, false, false]);
+
+  await b.stop();
+  b.volume = oldDisk;
+  await start(world, b);
+  await world.sleep(3000);
+  assertEquals([homes(), storedNames(world, "gone:")], [["a", "a", "a", "a"], [false, false, false, false]]);
+  assertEquals(await d.run("home gone: b", 60_000), undefined);
+  await world.sleep(15_000);
+  assertEquals(homes(), ["b,a", "b,a", "b,a", "b,a"]);
+});
+
 testOn("users and libraries outlast all servers", { store: "redis" }, async (world, a) => {
   await call(a, "ACL SETUSER ann on", load(1));
   for (const machine of world.machines) machine.kill();

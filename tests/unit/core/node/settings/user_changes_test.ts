@@ -16,7 +16,7 @@ Deno.test("UserChanges.merge() takes the latest change of each user", () => {
   assertEquals(one.digest, other.digest);
   // Its clock is behind, but this is the later change.
   one.set("ann", "user ann on", 50);
-  assertEquals(other.merge(one.write(["ann"])).names, ["ann"]);
+  assertEquals(other.merge(one.writeChanges(["ann"])).names, ["ann"]);
   assertEquals(other.lineOf("ann"), "user ann on");
 });
 
@@ -94,5 +94,62 @@ Deno.test("UserChanges orders a change after a load from a faster clock, and wri
   changes.merge("loaded 900\n");
   assertEquals([changes.loadedAt, changes.digest === digest], [900, false]);
   changes.set("ann", undefined, 100);
-  assertEquals([changes.write(["ann"]), changes.timeOf("ann"), changes.timeOf("ben")], ["deleted 901 ann\n", 901, 0]);
+  assertEquals([changes.writeChanges(["ann"]), changes.timeOf("ann"), changes.timeOf("ben")], [
+    "deleted 901 ann\n",
+    901,
+    0,
+  ]);
+});
+
+/** Has ann, and has deleted ben. The text is from before that deletion. */
+function withDeletion(): [changes: UserChanges, old: string] {
+  const changes = new UserChanges();
+  changes.set("ann", "user ann on", 10, true);
+  changes.set("ben", "user ben on", 20, true);
+  const old = changes.write();
+  changes.set("ben", undefined, 30, true);
+  return [changes, old];
+}
+
+Deno.test("UserChanges.drop() leaves a time that keeps an old copy from reviving the user", () => {
+  const [changes, old] = withDeletion();
+  changes.drop(["ben"], 30, false);
+  const text = "dropped 30\nchanged 10 user ann on\nsince 0\n";
+  assertEquals([changes.write(), changes.merge(old).names, changes.write()], [text, [], text]);
+  const stale = new UserChanges();
+  stale.merge(old);
+  assertEquals([stale.merge(text).names, stale.lineOf("ben"), stale.write()], [["ben"], undefined, text]);
+});
+
+Deno.test("UserChanges.drop() keeps later changes, and a new user wins over the dropped deletion", () => {
+  const [[changes], [other]] = [withDeletion(), withDeletion()];
+  other.set("eve", "user eve on", 1, true);
+  changes.drop(["ben"], 30, false);
+  changes.set("ben", "user ben off", 1, true);
+  other.merge(changes.write());
+  changes.merge(other.write());
+  assertEquals([other.names, other.lineOf("ben"), other.write()], [
+    ["ann", "ben", "eve"],
+    "user ben off",
+    changes.write(),
+  ]);
+});
+
+Deno.test("UserChanges.drop() of a lone node drops no users of a cluster that it joins", () => {
+  const [changes, old] = withDeletion();
+  changes.drop(["ben"], 30, true);
+  changes.merge(old);
+  const cluster = new UserChanges();
+  cluster.set("eve", "user eve on", 5, true);
+  cluster.merge(changes.write());
+  assertEquals([changes.names, cluster.names], [["ann"], ["ann", "eve"]]);
+});
+
+Deno.test("UserChanges.drop() keeps the deletion of a user of the loaded file, and a later deletion", () => {
+  const changes = new UserChanges();
+  changes.load(["user ann on"], 10);
+  changes.set("ann", undefined, 20);
+  changes.set("ben", undefined, 40);
+  changes.drop(["ann", "ben"], 30, false);
+  assertEquals(changes.names, ["ann", "ben"]);
 });

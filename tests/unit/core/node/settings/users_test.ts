@@ -159,3 +159,17 @@ Deno.test("SharedUsers warns once for each period in which it can't store change
   });
   assertEquals(warnings, [1, 1, 1, 2]);
 });
+
+Deno.test("SharedUsers.droppable lacks the users that the ACL file may have", () => {
+  const { shared, users, file } = create();
+  users.replace("read", "user read on");
+  shared.restore();
+  users.replace("saved", "user saved on");
+  shared.save();
+  const names = ["other", "read", "saved"];
+  for (const name of names) users.replace(name, undefined);
+  shared.changed(names);
+  assertEquals(shared.droppable, ["other"]);
+  shared.drop(shared.droppable, shared.latest, false);
+  assertEquals(file.changes, "deleted 5001 read\ndeleted 5002 saved\n");
+});
