@@ -1,5 +1,7 @@
 /** TCP and unix sockets, through Deno. No other file of the core opens sockets. */
 import { lookup } from "node:dns/promises";
+import { keepaliveSeconds } from "../system/deno_process.ts";
+import { setIdleSeconds } from "../system/keepalive.ts";
 import {
   type Address,
   type Connection,
@@ -101,7 +103,10 @@ class DenoListener implements Listener {
   }
 
   async accept(): Promise<Connection> {
-    return new DenoConnection(await this.#listener.accept());
+    const conn = await this.#listener.accept();
+    const seconds = keepaliveSeconds();
+    if (seconds !== undefined && this.address.kind === "tcp") setIdleSeconds(conn, seconds);
+    return new DenoConnection(conn);
   }
 
   close(): void {
@@ -123,7 +128,6 @@ class DenoConnection implements Connection {
   constructor(conn: Deno.Conn | Deno.TcpConn) {
     if ("setNoDelay" in conn) {
       conn.setNoDelay(true);
-      // A blocked client sends nothing, so only probes show that it has vanished. Deno can't set their timing.
       conn.setKeepAlive(true);
     }
     this.#conn = conn;

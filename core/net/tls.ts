@@ -7,7 +7,7 @@ import { versions } from "node:process";
 import { connect, createServer, type SecureVersion, TLSSocket } from "node:tls";
 import type { Connection } from "../system/transport.ts";
 import { ConnectionStream, TlsConnection, type TlsPath } from "./tls_connection.ts";
-import { PINNED_DENO } from "./tls_records.ts";
+import { PINNED_DENO } from "../system/pinned_deno.ts";
 
 /** The first byte that a client sends (RFC 8446, 5.1). */
 export const HANDSHAKE = 22;

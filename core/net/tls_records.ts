@@ -7,8 +7,6 @@
  */
 import type { TLSSocket } from "node:tls";
 
-/** The version of Deno whose source has been checked, and with which all tests run. */
-export const PINNED_DENO = "2.9.10";
 /** `writeBuffer` encrypts at most 48 KB at once, and its next call would drop the rest. */
 const PART_BYTES = 48 * 1024;
 

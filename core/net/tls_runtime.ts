@@ -13,7 +13,7 @@ import { DenoTransport } from "./deno_transport.ts";
 import { connectToSelf } from "./own_handshake.ts";
 import { Tls, type TlsFiles, UnsupportedRuntime } from "./tls.ts";
 import { TlsConnection, type TlsPath } from "./tls_connection.ts";
-import { PINNED_DENO } from "./tls_records.ts";
+import { PINNED_DENO } from "../system/pinned_deno.ts";
 
 /** One byte, more than a record, and more than every buffer on the way. */
 const MESSAGE_BYTES = [1, 20_000, 600_000, 100];

@@ -3,6 +3,7 @@ import process from "node:process";
 import { getHeapStatistics } from "node:v8";
 import { findMemoryLimit } from "./cgroups.ts";
 import { readSystemFiles, runSystemTool } from "./deno_tools.ts";
+import { IDLE_SECONDS_MAX } from "./keepalive.ts";
 import type { ProcessInfo } from "./process_info.ts";
 
 /** A limit of the whole process that the runtime misses. Infinity for none, and before `readKernelSettings`. */
@@ -19,8 +20,14 @@ export function readKernelSettings(): void {
   if (bytes < memoryLimit()) missedLimitBytes = bytes;
   const paths = ["time", "intvl", "probes"].map((name) => `/proc/sys/net/ipv4/tcp_keepalive_${name}`);
   const [idle, interval, probes] = readSystemFiles(paths).split("\n").map(Number);
-  if (probes) keepalive = { idleSeconds: idle!, dropSeconds: idle! + probes * interval! };
+  const idleSeconds = Math.min(idle!, IDLE_SECONDS_MAX ?? Infinity);
+  if (probes) keepalive = { idleSeconds, dropSeconds: idleSeconds + probes * interval! };
   descriptorLimit = readDescriptorLimits()?.soft;
+}
+
+/** The silence after which connections are to be probed; undefined if this runtime can't set it. */
+export function keepaliveSeconds(): number | undefined {
+  return IDLE_SECONDS_MAX && (keepalive?.idleSeconds ?? IDLE_SECONDS_MAX);
 }
 
 /**
@@ -64,7 +71,7 @@ export function denoProcess(): ProcessInfo {
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     memoryLimitBytes: missedLimitBytes,
     systemMemoryBytes: maySeeMemory() ? Deno.systemMemoryInfo().total : undefined,
-    keepalive,
+    keepalive: keepalive ?? (IDLE_SECONDS_MAX === undefined ? undefined : usualKeepalive(IDLE_SECONDS_MAX)),
     descriptorLimit,
     memory() {
       const { rss, heapUsed, external } = Deno.memoryUsage();
@@ -95,4 +102,9 @@ function readOr<T>(fallback: T, read: () => T): T {
     if (error instanceof Deno.errors.NotCapable) return fallback;
     throw error;
   }
+}
+
+/** Where the kernel's settings can't be read. Linux sends 9 probes, 75 seconds apart, and other systems need less. */
+function usualKeepalive(idleSeconds: number): ProcessInfo["keepalive"] {
+  return { idleSeconds, dropSeconds: idleSeconds + 9 * 75 };
 }

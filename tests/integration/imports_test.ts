@@ -89,6 +89,7 @@ const backupContracts = ["core/backup/backup_source.ts", "core/backup/errors.ts"
 const edges = [
   "core/net/deno_transport.ts",
   "core/system/deno_process.ts",
+  "core/system/keepalive.ts",
   "core/system/archive_file.ts",
   "core/system/file_lock.ts",
   "core/system/read_error.ts",

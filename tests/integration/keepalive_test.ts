@@ -1,5 +1,5 @@
 /** Clients vanish without closing their connections, as when their machine loses power. */
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { encode } from "../../core/lib/bytes.ts";
 import { TestAuthority } from "../support/certificates.ts";
 import type { Machine } from "../support/cluster/machine.ts";
@@ -63,4 +63,16 @@ testWith([NAMESPACES], "a vanished client of Memcached is dropped", async () => 
   await client.write(encode("get a\r\n"));
   assertEquals(await client.read(new Uint8Array(100)), "END\r\n".length);
   await vanish(node, network);
+});
+
+testWith([NAMESPACES], "a silent client is probed within a minute, even with the kernel's two hours", async () => {
+  await using network = await NamespaceCluster.create();
+  const node = await network.addMachine("a.example");
+  await node.shell("echo 7200 >/proc/sys/net/ipv4/tcp_keepalive_time");
+  await node.start("--host a.example --data node.db --insecure").ready();
+  using client = await node.connect();
+  assertEquals((await client.call("CONFIG", "GET", "tcp-keepalive")).items![1]!.text, "60");
+  const isProbed = `ss -Htno sport = :8102 | grep -Eq 'keepalive,([0-9.]+sec|1min),'`;
+  await until("the timer is short", () => node.shell(isProbed).then(() => true, () => false));
+  assertMatch(node.output, /^(?!.*vanished client)/s);
 });

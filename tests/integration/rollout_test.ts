@@ -54,7 +54,7 @@ testWith([NAMESPACES], `${IN_IMAGE}: the nodes of compose.yaml start at once, an
     assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, "node3:18102");
     assertEquals((await client.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")).items![1]!.text, "8102");
     assertStringIncludes((await clusterClient.call("CLUSTER", "NODES")).text, ` ${nodes[1]!.host}:18102`);
-    assertEquals((await client.call("CONFIG", "GET", "tcp-keepalive")).items![1]!.text, "300");
+    assertEquals((await client.call("CONFIG", "GET", "tcp-keepalive")).items![1]!.text, "60");
     await nodes[2]!.succeed("backup all.rdb");
     nodes.forEach(checkLog);
     if (containers.root === undefined) return;

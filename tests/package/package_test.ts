@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { dirname } from "node:path";
 import denoJson from "../../deno.json" with { type: "json" };
 import packageJson from "../../package.json" with { type: "json" };
-import { PINNED_DENO } from "../../core/net/tls_records.ts";
+import { PINNED_DENO } from "../../core/system/pinned_deno.ts";
 import { bomName } from "../../conf/tools/build/bom.ts";
 import { inTemporaryFolder } from "../../conf/tools/build/checkout.ts";
 import { freePort, Program } from "../support/program.ts";

@@ -1,6 +1,6 @@
 /** What the machine lacks for a configuration. The start logs one line for each: the effect, and the remedy. */
 import { dirname } from "node:path";
-import { PINNED_DENO } from "../../../core/net/tls_records.ts";
+import { PINNED_DENO } from "../../../core/system/pinned_deno.ts";
 import { pageCacheId } from "../../../core/system/deno_page_cache.ts";
 import { denoProcess } from "../../../core/system/deno_process.ts";
 import { readSystemFiles } from "../../../core/system/deno_tools.ts";

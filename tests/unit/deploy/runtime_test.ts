@@ -1,7 +1,7 @@
 import { assertStringIncludes } from "@std/assert";
 import ci from "../../../.ci/run" with { type: "text" };
 import npmrc from "../../../.npmrc" with { type: "text" };
-import { PINNED_DENO } from "../../../core/net/tls_records.ts";
+import { PINNED_DENO } from "../../../core/system/pinned_deno.ts";
 import packageJson from "../../../package.json" with { type: "json" };
 
 Deno.test("npx, npm pack and the tests use the pinned version of Deno", () => {

@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { parseConf } from "../../../../../conf/options/parse.ts";
 import type { Conf } from "../../../../../conf/options/schema.ts";
 import { findShortcomings, type Platform } from "../../../../../conf/setup/process/platform.ts";
-import { PINNED_DENO } from "../../../../../core/net/tls_records.ts";
+import { PINNED_DENO } from "../../../../../core/system/pinned_deno.ts";
 
 const { conf } = parseConf('dyn_o_mite:\n  listen: 0.0.0.0:8102\n  servers: ["embedded:/data/node.db"]\n', "test.yml");
 const complete: Platform = {
