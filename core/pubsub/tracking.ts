@@ -7,6 +7,9 @@
  *
  * A key is remembered before the read is sent, and the message is sent after the replies to earlier requests. So a
  * client gets it after any old value, and evicts that value. A redundant invalidation does no harm.
+ *
+ * Only the datastore sees which undeclared keys a script reads. So its client is told of every key that changes
+ * afterwards, and after `NAMED_KEYS_MAX` of them, that all have changed.
  */
 import type { ClientView } from "../contracts/client_view.ts";
 import { ByteWriter, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
@@ -17,8 +20,8 @@ import { JointWrites } from "./joint_writes.ts";
 
 /** What the protocol knows of keys and messages. */
 export interface TrackingCodec {
-  /** Calls `onKey` with each key that the client reads with this request. */
-  findReadKeys(request: Request, client: ClientView, onKey: (key: Uint8Array) => void): void;
+  /** Calls `onKey` with each key that the client reads with this request. Returns true if it may read others, too. */
+  findReadKeys(request: Request, client: ClientView, onKey: (key: Uint8Array) => void): boolean;
   /** `isCertain`: the request changes the key unless it fails. */
   findWrittenKeys(request: Request, client: ClientView, onKey: (key: Uint8Array, isCertain: boolean) => void): void;
   /** True if a setting for the next request (`CLIENT CACHING`) is used up by this one. */
@@ -106,6 +109,8 @@ export class Tracking {
   /** How many clients track each prefix. */
   readonly #prefixes = new Map<string, number>();
   readonly #clients = new Map<ClientView, TrackedClient>();
+  /** The clients that may have read any key, each with the keys of which it has been told since. */
+  readonly #readersOfAny = new Map<TrackedClient, Set<string>>();
   readonly #codec: TrackingCodec | undefined;
   readonly #clock: Clock;
   readonly #findClient: (id: number) => ClientView | undefined;
@@ -174,6 +179,7 @@ export class Tracking {
     if (tracked === undefined) return;
     tracked.isOn = false;
     this.#clients.delete(client);
+    this.#readersOfAny.delete(tracked);
     this.#count(tracked.options, -1);
     if (!this.isUsed) {
       this.#readers.clear();
@@ -222,7 +228,8 @@ export class Tracking {
       tracked.hasCached = true;
     }
     if (prefixes !== undefined || !(caching ?? opt !== "in")) return;
-    codec.findReadKeys(request, client, (key) => this.#addReader(decodeLatin1(key), tracked));
+    const mayReadAny = codec.findReadKeys(request, client, (key) => this.#addReader(decodeLatin1(key), tracked));
+    if (mayReadAny) this.#readersOfAny.set(tracked, new Set());
     this.#evict();
   }
   /** `client` is undefined for a client of another node. */
@@ -247,6 +254,7 @@ export class Tracking {
     for (const key of keys) {
       const name = decodeLatin1(key);
       this.#noteWrite(name, undefined);
+      this.#noteReadersOfAny(name);
       for (const tracked of this.#clients.values()) {
         const { noLoop, prefixes } = tracked.options;
         const readers = this.#readers.get(name);
@@ -274,7 +282,10 @@ export class Tracking {
   }
   #tellChanges(changes: Change[]): void {
     changes.sort((a, b) => a.number - b.number);
-    for (const { name, writer } of changes) this.#tellReaders(name, writer);
+    for (const { name, writer } of changes) {
+      this.#noteReadersOfAny(name);
+      this.#tellReaders(name, writer);
+    }
     for (const tracked of this.#clients.values()) {
       const { prefixes, noLoop } = tracked.options;
       for (const prefix of prefixes ?? []) {
@@ -282,6 +293,17 @@ export class Tracking {
           name.startsWith(prefix) && !(noLoop && writer === tracked.client)
         );
         if (found.length > 0) this.#tell(tracked, found.map(({ name }) => encodeLatin1(name)));
+      }
+    }
+  }
+  /** Makes them readers of a key that has changed, once. */
+  #noteReadersOfAny(name: string): void {
+    for (const [tracked, told] of this.#readersOfAny) {
+      if (told.has(name)) continue;
+      if (told.add(name).size <= NAMED_KEYS_MAX) this.#addReader(name, tracked);
+      else {
+        this.#readersOfAny.delete(tracked);
+        this.#tell(tracked, undefined);
       }
     }
   }
@@ -319,6 +341,7 @@ export class Tracking {
   }
   /** A datastore has deleted all keys. */
   emptied(): void {
+    this.#readersOfAny.clear();
     this.#readers.clear();
     this.#items = 0;
     for (const tracked of this.#clients.values()) {

@@ -34,6 +34,12 @@ export function trackingCodec(table: CommandTable, known: Scripts): TrackingCode
     return !namesAll || commands.some(({ metadata }) => metadata.flags.includes("readonly"));
   };
 
+  const mayReadUndeclared = (script: Request): boolean => {
+    const { name } = script.command;
+    if (name.startsWith("fcall")) return known.findFunction(script)?.facts.keys !== "declared";
+    return (name.startsWith("evalsha") ? known.find(script) : known.learn(script, 1))?.facts.keys !== "declared";
+  };
+
   /**
    * Calls `visit` with the command that runs now: none while a transaction is queued, and all of its commands at EXEC.
    */
@@ -59,11 +65,14 @@ export function trackingCodec(table: CommandTable, known: Scripts): TrackingCode
 
   return {
     findReadKeys(request, client, onKey) {
+      let mayReadAny = false;
       eachCommand(request, client, (command) => {
         const { access, name } = command.command;
         const reads = scripts.has(name) ? mayRead(command) : access === Access.Read;
         if (reads) eachKey(command, findKeys, onKey);
+        if (reads && scripts.has(name)) mayReadAny ||= mayReadUndeclared(command);
       });
+      return mayReadAny;
     },
     findWrittenKeys(request, client, onKey) {
       eachCommand(request, client, (command) => {

@@ -123,3 +123,24 @@ Deno.test("Tracking tells of a write to several owners in one message", async ()
   report("a");
   assertEquals([take(), clock.timerCount], [["own: a"], 0]);
 });
+
+Deno.test("Tracking tells the client of a script that reads undeclared keys of each key that changes, once", () => {
+  const { client, send, changed, take } = setUp();
+  send(client, "EVAL_RO", "return redis.call('GET', KEYS[1])", "1", "declared");
+  changed(FIRST);
+  assertEquals(take(), []);
+  for (let run = 0; run < 2; run++) {
+    send(client, "EVAL_RO", "return redis.call('GET', ARGV[1])", "0", "k");
+    changed(FIRST);
+    changed(FIRST);
+    assertEquals(take(), ["own: k"]);
+  }
+});
+
+Deno.test("Tracking ends the invalidations after an unknown script with one for all keys", () => {
+  const { tracking, client, send, take } = setUp();
+  send(client, "FCALL_RO", "unknown", "0");
+  tracking.changed(Array.from({ length: 2000 }, (_, i) => encode(`k${i}`)), FIRST);
+  const told = take();
+  assertEquals([told.length, told.at(-1)], [1001, "own: all"]);
+});
