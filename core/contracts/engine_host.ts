@@ -17,8 +17,8 @@ export interface EngineHost {
   hasBaseForms(): boolean;
   /** True if each replica runs the clients' requests itself, so that all must come to the same results. */
   isLeaderless(): boolean;
-  /** The subscribers of a channel. Another node with subscribers counts as one, because commands can't wait for it. */
-  countSubscribers(kind: ChannelKind, name: Uint8Array): number;
+  /** The subscribers of a channel. Undefined if other nodes may have some, because commands can't wait for them. */
+  countSubscribers(kind: ChannelKind, name: Uint8Array): number | undefined;
   /** The names that clients are subscribed to, borrowed. Undefined if other nodes may have more. */
   listSubscriptions(kind: ChannelKind): readonly Uint8Array[] | undefined;
 }

@@ -178,6 +178,8 @@ export interface SpanningCodec {
   explainError(error: Reply): Reply;
   /** True if a command or a transaction may use keys of any owner, besides those that it names. */
   runsAtCoordinator(request: Request, tags: KeyTags): boolean;
+  /** True if a request has a known script that publishes a message, and uses the number of its receivers. */
+  countsReceivers(request: Request): boolean;
   /** Returns the program for a command or a transaction. The bytes of `request` must stay valid. */
   programOf(request: Request, context: SpanContext): Program | Failure;
   /** Takes well-formed requests with the same database and reply format. They run in order. */

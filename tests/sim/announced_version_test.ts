@@ -56,8 +56,21 @@ for (const nodes of [1, 2]) {
     assertEquals([await run("CHANNELS"), await run("NUMPAT")], ["[]", "0"]);
     for (const index of [0, 1, 2]) await (await cluster.connect(index)).call("SUBSCRIBE", "news");
     await (await cluster.connect(1)).call("PSUBSCRIBE", "*");
-    assertEquals(await run("NUMSUB", "news", "none"), "[news 3 none 0]");
+    assertEquals(await run("NUMSUB", "none"), "[none 0]");
+    assertMatch(await run("NUMSUB", "news", "none"), /^-ERR a script can't count/);
     assertMatch(await run("CHANNELS"), /^-ERR a script can't list/);
+  });
+
+  Deno.test(`PUBLISH in a script counts the subscribers of all nodes: racks of ${nodes}`, async () => {
+    await using cluster = await start(3, nodes);
+    for (const index of [0, 0, 1, 1, 2, 2]) await (await cluster.connect(index)).call("SUBSCRIBE", "news");
+    const script = "return {redis.call('INCR', KEYS[1]), redis.call('PUBLISH', 'news', 'm')}";
+    for (const index of [0, 1, 2]) assertEquals(await cluster.call(index, "EVAL", script, 1, "n"), `[${index + 1} 6]`);
+    const hash = await cluster.call(0, "SCRIPT", "LOAD", `${script} -- by its hash`);
+    await cluster.clock.run(100);
+    const client = await cluster.connect(2);
+    await client.pipeline([["MULTI"], ["SET", "n", 0], ["EVALSHA", hash, 1, "n"]]);
+    assertEquals(await client.call("EXEC"), "[OK [1 6]]");
   });
 }
 

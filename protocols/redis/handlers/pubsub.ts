@@ -27,7 +27,10 @@ export function channels(kind: ChannelKind): Handler {
 export function numsub(kind: ChannelKind): Handler {
   return (call) => {
     const names = Array.from({ length: call.argCount - 2 }, (_, i) => call.arg(i + 2));
-    writeData(call.out, names.flatMap((name) => [name, hostOf(call).countSubscribers(kind, name)]));
+    const count = (name: Uint8Array) =>
+      hostOf(call).countSubscribers(kind, name) ??
+        fail("ERR a script can't count the subscribers at other nodes; send this PUBSUB command outside the script");
+    writeData(call.out, names.flatMap((name) => [name, count(name)]));
   };
 }
 

@@ -42,6 +42,10 @@ export function spanningCodec(
   };
   const scripts = new KnownScripts(table, effects.scripts, protocol.scriptPermissions);
   const part = new Request(table.unknown);
+  const countsReceivers = (command: Request) => {
+    const script = command.command.scripts === "run" ? scripts.find(command) : undefined;
+    return script?.publishes === true && script.facts.countsReceivers;
+  };
   return {
     forAnyOwner: (request, session, context) => scripts.forAnyOwner(request, session as RedisSession, context),
     forAnyPrimary: (request, session) => scripts.forAnyPrimary(request, session as RedisSession),
@@ -62,6 +66,7 @@ export function spanningCodec(
             : command.command.routing === Routing.AllNodes || hasKeyPattern(command) ||
               (tags.hasDatabaseRule && command.command.namesDatabases === true),
       ),
+    countsReceivers: (request) => hasCommand(table, request, part, countsReceivers),
     tries: new Tries(table, scripts),
     keyLists: {
       kindOf: ({ command: { name, isPlaceholder } }) =>
