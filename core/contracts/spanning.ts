@@ -208,6 +208,10 @@ export interface KeyListCodec {
   kindOf(request: Request): "count" | "list" | undefined;
   /** Returns a request that lists the keys which `request` counts. */
   listAll(request: Request): Request;
+  /** Returns a request that lists about `count` of them. The first cursor is "0", and so is the one after the end. */
+  listPage(request: Request, cursor: string, count: number): Request;
+  /** The keys are borrowed from the reply. */
+  readPage(reply: Reply): { readonly cursor: string; readonly keys: Uint8Array[] };
   readCount(reply: Reply): number;
   /** The keys are borrowed from the reply. */
   readList(reply: Reply): Uint8Array[];

@@ -5,17 +5,28 @@
  */
 import type { Replica } from "../contracts/replica.ts";
 import type { KeyListCodec } from "../contracts/spanning.ts";
-import { type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
+import { Failure, FailureKind, type Reply, ReplyKind, type ReplySink } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import { Kinds } from "../contracts/node_state.ts";
 
-/** Counting takes a list of all keys, which blocks the datastore. With more keys, DBSIZE stays too high instead. */
-const COUNTED_MAX = 100_000;
+/** Counting takes a list of all keys, which blocks the datastore. More keys are listed in pages. */
+export const LISTED_MAX = 100_000;
+const PAGE_KEYS = 5_000;
+/** With more keys, the count would take seconds, and time out. */
+export const COUNTED_MAX = 1_000_000;
+
+const uncounted = new Failure(
+  FailureKind.State,
+  "Dynomite",
+  `A node with over ${COUNTED_MAX} keys can't count them exactly while keys move or are freed; INFO keyspace has an estimate`,
+);
 
 export interface Ownership {
   /** True if the datastore may count or list keys of other nodes. */
   hasForeignKeys(): boolean;
   owns(key: Uint8Array, database: number): boolean;
+  /** Calls `run` after other work has had its turn. */
+  inNextTurn(run: () => void): void;
 }
 
 export class OwnedKeys implements Replica {
@@ -62,10 +73,19 @@ export class OwnedKeys implements Replica {
     };
     if (kind === "list") return ask(request, answer);
     const all = codec.listAll(request);
-    ask(request, (count) => {
-      if (codec.readCount(count) > COUNTED_MAX) return sink.onReply(target, count);
+    const countFrom = (start: string, count: number) =>
+      ask(codec.listPage(all, start, PAGE_KEYS), (page) => {
+        const { cursor, keys } = codec.readPage(page);
+        count += keys.filter((key) => this.#ownership.owns(key, database)).length;
+        if (cursor === "0") return sink.onReply(target, codec.replyOf(count));
+        this.#ownership.inNextTurn(() => countFrom(cursor, count));
+        return true;
+      });
+    ask(request, (reply) => {
+      const stored = codec.readCount(reply);
+      if (stored > COUNTED_MAX) sink.onFailure(target, uncounted);
       // A datastore may be in the middle of its reply.
-      queueMicrotask(() => ask(all, answer));
+      else queueMicrotask(() => stored > LISTED_MAX ? countFrom("0", 0) : ask(all, answer));
       return true;
     });
   }

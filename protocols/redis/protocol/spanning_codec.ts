@@ -42,6 +42,11 @@ export function spanningCodec(
   };
   const scripts = new KnownScripts(table, effects.scripts, protocol.scriptPermissions);
   const part = new Request(table.unknown);
+  const inPlaceOf = (request: Request, words: readonly string[]) => {
+    const other = resolvedRequest(table, words);
+    other.copyOrigin(request);
+    return other;
+  };
   const countsReceivers = (command: Request) => {
     const script = command.command.scripts === "run" ? scripts.find(command) : undefined;
     return script?.publishes === true && script.facts.countsReceivers;
@@ -71,10 +76,12 @@ export function spanningCodec(
     keyLists: {
       kindOf: ({ command: { name, isPlaceholder } }) =>
         name === "keys" ? "list" : name === "dbsize" && !isPlaceholder ? "count" : undefined,
-      listAll(request) {
-        const list = resolvedRequest(table, ["KEYS", "*"]);
-        list.copyOrigin(request);
-        return list;
+      listAll: (request) => inPlaceOf(request, ["KEYS", "*"]),
+      listPage: (request, cursor, count) => inPlaceOf(request, ["SCAN", cursor, "COUNT", String(count)]),
+      readPage(reply) {
+        const page = new ReplyCursor().begin(reply);
+        const cursor = page.next().text;
+        return { cursor, keys: Array.from({ length: page.next().count }, () => page.next().value) };
       },
       readCount: integerOf,
       readList(reply) {
