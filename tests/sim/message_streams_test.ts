@@ -121,6 +121,23 @@ Deno.test("a node that is cut off acknowledges no message, and lets its subscrib
   assertEquals([own.ended, other.ended], [true, false]);
 });
 
+for (const outcome of ["stays down", "restarts"]) {
+  Deno.test(`without logs, subscribers are disconnected if a script's node crashes and ${outcome}`, async () => {
+    await using cluster = await start(racks(1, 2));
+    const owner = cluster.ownerOf("k");
+    const subscriber = await subscribe(cluster, 1 - owner);
+    await cluster.clock.run(20_000);
+    assertEquals(subscriber.ended, false);
+    cluster.cut(0, 1);
+    assertEquals(await cluster.call(owner, "EVAL", SCRIPT, 1, "k", "lost"), "nil");
+    await cluster.crash(owner);
+    cluster.heal(0, 1);
+    if (outcome === "restarts") await cluster.restart(owner);
+    await cluster.clock.run(outcome === "restarts" ? 5_000 : 20_000);
+    assertEquals([textsOf(subscriber), subscriber.ended], [[], true]);
+  });
+}
+
 Deno.test("a subscriber that returns to a deaf node sees no gap when the old messages arrive", async () => {
   await using cluster = await start();
   const [primary, deaf, other] = rolesOf(cluster);
