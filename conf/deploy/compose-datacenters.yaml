@@ -1,4 +1,5 @@
 # Two datacenters with two racks each. Every rack is one node with its own Redis server, so each key has four replicas.
+# A quorum needs both racks of a datacenter: add a third to each before you rely on it.
 #
 #     docker compose --project-name dynomite -f conf/deploy/compose-datacenters.yaml up --build --detach --wait
 #     redis-cli -p 8102 set city Lisbon      dc1, rack1

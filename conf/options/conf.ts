@@ -220,8 +220,7 @@ export type Conf = {
   readonly autoKeepTogether: boolean;
   /**
    * `atomic_commands`: Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes
-   * a pipeline store a job before it queues its ID. False is faster. Give all nodes the same value. With host, the
-   * default is true.
+   * a pipeline store a job before it queues its ID. False is faster. Give all nodes the same value.
    */
   readonly atomicCommands: boolean;
   /**
@@ -235,15 +234,16 @@ export type Conf = {
    */
   readonly scriptPrivateCopies: boolean;
   /**
-   * `read_consistency`: What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
-   * default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the same, but never
-   * with read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters.
+   * `read_consistency`: What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum:
+   * the latest value, if a majority of the local racks is up. dc_safe_quorum: the same, but never with read_lease.
+   * dc_each_safe_quorum: also the latest writes of all other datacenters. While the ring has a C Dynomite node, the
+   * default is dc_one.
    */
   readonly readConsistency: Consistency;
   /**
    * `write_consistency`: Which replicas must have a write before it is acknowledged. dc_one: one, so a failover can
-   * lose it. dc_quorum, the default with host, and dc_safe_quorum: a majority of the local racks. dc_each_safe_quorum:
-   * a majority in every datacenter.
+   * lose it. dc_quorum and dc_safe_quorum: a majority of the local racks. dc_each_safe_quorum: a majority in every
+   * datacenter. While the ring has a C Dynomite node, the default is dc_one.
    */
   readonly writeConsistency: Consistency;
   /**

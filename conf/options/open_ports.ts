@@ -1,5 +1,5 @@
 /** What a configuration leaves unprotected, and the options that change that. */
-import { Consistency } from "../../core/pipeline/consistency.ts";
+import { Consistency, describeTwoRacks } from "../../core/pipeline/consistency.ts";
 import { type Address, formatAddress, isLocal } from "../../core/system/transport.ts";
 import type { Conf } from "./schema.ts";
 import { areWorkersAlone } from "./worker_conf.ts";
@@ -17,17 +17,23 @@ export function findOpenPorts(conf: Conf): readonly string[] {
   ];
 }
 
-/** One line about what a failure can lose, and one about what other machines can do; none where nothing applies. */
+/** One line each about what a failure can lose, what it stops, and what other machines can do, where that applies. */
 export function findWeaknesses(conf: Conf): readonly string[] {
   const { server, listen, listenTls, statsListen, dynSeeds, enableGossip, dynSeedProvider } = conf;
   const hasPeers = dynSeeds.length > 0 || enableGossip || dynSeedProvider !== "simple_provider";
   const isOpen = (address: Address | undefined) => address !== undefined && !isLocal(address) && !conf.insecure;
   const hasOpenClients = isOpen(listen) || (isOpen(listenTls) && conf.tlsClientCaFile === undefined);
+  const racks = new Set([conf, ...dynSeeds].filter((one) => one.datacenter === conf.datacenter).map(({ rack }) => rack));
+  const twoRacks = describeTwoRacks(conf.datacenter, racks.size, {
+    read: conf.readConsistency,
+    write: conf.writeConsistency,
+  });
   const lines = {
     "not durable": [
       server.kind === "embedded" && server.path === undefined && "the data is only in memory (--data)",
       hasPeers && conf.writeConsistency === Consistency.One && "a write waits for only one replica (write_consistency)",
     ],
+    "not fault-tolerant": [twoRacks && `${twoRacks.text}. ${twoRacks.remedy}`],
     "not protected": [
       hasOpenClients && (conf.requirepass ?? conf.aclFile) === undefined && "clients need no password (requirepass)",
       isOpen(statsListen) && conf.adminToken === undefined &&

@@ -95,14 +95,12 @@ export function defaultsWithHost(textOf: (key: string) => string | undefined): S
     listen: at(8102, !unprotectedPorts(textOf).includes("listen")),
     dyn_listen: at(own.port, true),
     stats_listen: at(22222, !unprotectedPorts(textOf).includes("stats_listen")),
-    read_consistency: "dc_quorum",
-    write_consistency: "dc_quorum",
     replication: "ordered",
     enable_gossip: "true",
     gos_interval: "1000",
     gos_forget_after: "0",
     hash_tag: "{}",
     coalesce_requests: "true",
-    ...isRedis && { hash: "redis_slots", redis_cluster: "true", auto_keep_together: "true", atomic_commands: "true" },
+    ...isRedis && { hash: "redis_slots", redis_cluster: "true", auto_keep_together: "true" },
   };
 }

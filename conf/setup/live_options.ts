@@ -34,6 +34,8 @@ function isLive(field: SettableField): field is SettableField & LiveField {
   return liveKeys.includes(options[field].key);
 }
 
+const levelFields = { read: "readConsistency", write: "writeConsistency" } as const;
+
 export class LiveOptions implements OptionControl {
   readonly #node: Node;
   readonly #firstTimeoutMs: number;
@@ -41,6 +43,7 @@ export class LiveOptions implements OptionControl {
   #configured: Conf;
   #effective: Conf;
   #values: Readonly<Record<string, string>> = {};
+  #hasLegacyPeer = false;
 
   /** `started` is the configuration that the node was created with. */
   constructor(node: Node, configured: Conf, started: Conf) {
@@ -62,6 +65,28 @@ export class LiveOptions implements OptionControl {
     }
   }
 
+  /** In a ring with C Dynomite, a file must mean the same to both programs, so unnamed levels are `dc_one`. */
+  usePeers(): void {
+    const { peers, levels, logger } = this.#node;
+    const hasLegacyPeer = peers.list().some(({ wasLegacy }) => wasLegacy);
+    if (hasLegacyPeer === this.#hasLegacyPeer) return;
+    this.#hasLegacyPeer = hasLegacyPeer;
+    for (const side of ["read", "write"] as const) {
+      const field = levelFields[side];
+      const level = this.#nextOf(field);
+      if (level === undefined) continue;
+      const isSetAtStatsPort = levels[side] !== this.#effective[field];
+      this.#update({ [field]: this.#wanted(field) });
+      if (isSetAtStatsPort) continue;
+      levels[side] = this.#effective[field];
+      logger.notice("{option} is now {level}, the default of a ring {kind} C Dynomite", {
+        option: options[field].key,
+        level,
+        kind: hasLegacyPeer ? "with" : "without",
+      });
+    }
+  }
+
   apply(name: string): boolean {
     const field = fieldOfSetting(name);
     if (field === undefined) return false;
@@ -74,7 +99,14 @@ export class LiveOptions implements OptionControl {
   }
   #wanted(field: SettableField): unknown {
     const stored = this.#node.settings.valueOf(settingNameOf(field));
-    return stored === undefined ? this.#configured[field] : readStored(field, stored);
+    if (stored !== undefined) return readStored(field, stored);
+    return this.#hasLegacyPeer && this.#isUnnamedLevel(field) ? Consistency.One : this.#configured[field];
+  }
+  /** A configuration that a program has built has no sources, so all its values count as named. */
+  #isUnnamedLevel(field: SettableField): boolean {
+    const { sources } = this.#configured;
+    const isLevel = field === levelFields.read || field === levelFields.write;
+    return isLevel && sources !== undefined && sourceOf(this.#configured, field) === "default";
   }
   /** The value that the option should have, if the node uses another one. */
   #nextOf(field: SettableField): string | undefined {
@@ -175,11 +207,10 @@ export class LiveOptions implements OptionControl {
 
   get summary(): OptionSummary {
     const { levels } = this.#node;
-    const { host, insecure, enableDebugCommand } = this.#effective;
+    const { insecure, enableDebugCommand } = this.#effective;
     const unsafe = [
       this.#values.data_store_sync === "off" && "data_store_sync=off",
-      // Without `host`, this is the default.
-      host !== undefined && levels.write === Consistency.One && "write_consistency=dc_one",
+      levels.write === Consistency.One && "write_consistency=dc_one",
       insecure && "insecure=true",
       enableDebugCommand && "enable_debug_command=true",
       this.#serverSyncs?.risk,

@@ -114,6 +114,8 @@ export interface AdminNode extends NodeView {
     readonly poolName: string;
     readonly hash: string;
     readonly hashTag: string | undefined;
+    /** `joined` is set in a standard cluster. */
+    readonly data?: { readonly joined?: unknown } | undefined;
   };
   readonly parts: {
     readonly protocol: Protocol;

@@ -1,5 +1,6 @@
 /** The ring as operators, Dyno clients and new nodes read it. */
 import { amount, duration } from "../lib/amounts.ts";
+import { describeTwoRacks } from "../pipeline/consistency.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
@@ -103,6 +104,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
       ...joinNotices,
       ...noticesOfUpgrade(node.logs.version.status),
       ...noticesOfEviction(node),
+      ...noticesOfRacks(node),
     ],
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -131,6 +133,13 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
     },
     missedWritesOf: (one) => missedWrites.totalOf(one === topology.local ? dataStore.name : addressOf(one)),
   };
+}
+
+/** A standard cluster is told how many of its copies are missing instead (verdict.ts). */
+function noticesOfRacks({ topology, levels, options }: AdminNode): Notice[] {
+  const found = describeTwoRacks(topology.local.datacenter, topology.localRacks.length, levels);
+  if (found === undefined || options.data?.joined !== undefined) return [];
+  return [{ about: "settings", name: null, state: "two-racks", problem: false, ...found }];
 }
 
 /** `/cluster_describe`: C Dynomite's format, plus `state`. `token` is the first token of the node. */

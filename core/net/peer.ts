@@ -70,6 +70,7 @@ export class Peer implements Replica {
   #down = false;
   #disabled = false;
   #contact: Contact | undefined;
+  #wasLegacy = false;
   #foreignCluster: string | undefined;
   #state: NodeState = "NORMAL";
   /** What the peer's clients subscribe to. The peer announces this on the first link. */
@@ -120,6 +121,7 @@ export class Peer implements Replica {
       queuesUntilConnected: false,
       coalesces: false,
       onUp: (link) => {
+        this.#wasLegacy = identity.legacy;
         if (link === this.#firstLink) this.#sentReport = undefined;
         if (link === this.#firstLink && options.report !== undefined) this.sendReport(options.report());
         if (link === this.#firstLink) options.onConnected?.();
@@ -152,6 +154,10 @@ export class Peer implements Replica {
   /** True for a C Dynomite node, but only while it is up: a peer that is down sends no replies in any format. */
   get legacy(): boolean {
     return this.#identity.legacy && this.pool.up;
+  }
+  /** True if the peer ran C Dynomite when it last answered, even if it is down now. */
+  get wasLegacy(): boolean {
+    return this.#wasLegacy;
   }
   /** True if the peer takes part in ring changes, according to its report or its handshake. */
   get movesKeys(): boolean {

@@ -77,6 +77,7 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       onForeign: () => onForeign(node, peer),
       onRejected: (rejection) => onRejected(node, peer, rejection),
       onConnected() {
+        node.settings.options?.usePeers();
         node.settings.users.compare(peer);
         node.eventLog.onConnected(peer);
         parts.onPeerConnected?.(peer.name);

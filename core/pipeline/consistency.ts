@@ -26,6 +26,15 @@ export interface Levels {
 /** The names of the levels in the configuration, indexed by level. */
 export const consistencyNames = ["dc_one", "dc_quorum", "dc_safe_quorum", "dc_each_safe_quorum"] as const;
 
+/** What the operator of a datacenter with two racks has to know, unless both levels are `dc_one`. */
+export function describeTwoRacks(datacenter: string, racks: number, { read, write }: Levels) {
+  if (racks !== 2 || (read === Consistency.One && write === Consistency.One)) return undefined;
+  return {
+    text: `${datacenter} has two racks, and a quorum needs both, so requests fail while a node is down`,
+    remedy: "Add a third rack, or set read_consistency and write_consistency to dc_one, which can lose writes.",
+  };
+}
+
 /**
  * Returns the level with this name, in any case, or undefined.
  *

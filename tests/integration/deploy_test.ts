@@ -48,7 +48,8 @@ async function deploy(nodes: readonly DeployedNode[], redisPorts: ReadonlyMap<st
   try {
     await Promise.all(nodes.map(async (node) => {
       await Deno.writeTextFile(`${folder}/${node.name}.yml`, localized(node));
-      const args = ["-c", `${folder}/${node.name}.yml`];
+      const levels = ["--set=read_consistency=dc_one", "--set=write_consistency=dc_one"];
+      const args = ["-c", `${folder}/${node.name}.yml`, ...levels];
       programs.set(node.name, await Program.start(args, folder));
     }));
   } catch (error) {
@@ -70,7 +71,7 @@ function becomes(what: string, get: () => Promise<string>, expected: string): Pr
 
 testWith(
   ["redis-server"],
-  "the cluster of compose-datacenters.yaml writes to every Redis server, and survives the loss of a node",
+  "the cluster of compose-datacenters.yaml writes to every Redis server, and at dc_one survives the loss of a node",
   async () => {
     const servers = new Map<string, RealServer>();
     try {

@@ -2,6 +2,7 @@
 import { type Conf, defaultConf } from "../../conf/options/mod.ts";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import { type RunningNode, type SeedsProvider, startNode } from "../../mod.ts";
+import { DC_ONE } from "./levels.ts";
 import { RecordingLogger } from "./recording_logger.ts";
 import { node } from "./seed_records.ts";
 import { settled } from "./settled.ts";
@@ -39,6 +40,7 @@ export class SeedsCluster extends SimWorld {
   #starting(host: string, dynSeeds: readonly string[]): Promise<RunningNode> {
     const conf = {
       ...defaultConf(),
+      ...DC_ONE,
       listen: { kind: "tcp", host, port: 8102 },
       dynListen: { kind: "tcp", host, port: 8101 },
       datacenter: "dc1",

@@ -14,6 +14,7 @@ import type { Connection } from "../../core/system/transport.ts";
 import type { Tracer } from "../../core/contracts/tracer.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { foregroundFiles } from "./foreground_files.ts";
+import { DC_ONE } from "./levels.ts";
 import { MemoryArchive } from "./memory_archive.ts";
 import { RecordingLogger } from "./recording_logger.ts";
 import { type Args, encodeCommand, joined } from "./resp_client.ts";
@@ -48,7 +49,7 @@ export function racks(count: number, nodes = 1, datacenter = "dc1"): NodeLocatio
 
 export interface SimClusterOptions {
   readonly seed?: number;
-  /** What differs from the default configuration. */
+  /** What differs from the default configuration at `DC_ONE`. */
   readonly conf?: Partial<Conf>;
   /** Network delay. */
   readonly delayMs?: number;
@@ -297,6 +298,7 @@ function confOf(
   const host = hostOf(index);
   return {
     ...defaultConf(),
+    ...DC_ONE,
     listen: { kind: "tcp", host, port: 8102 },
     dynListen: { kind: "tcp", host, port: 8101 },
     ...location,

@@ -3,6 +3,7 @@ import { defaultConf } from "../../conf/options/mod.ts";
 import type { Conf } from "../../conf/options/schema.ts";
 import type { DatastoreStats } from "../../core/stats/upstream_stats.ts";
 import { type Overrides, type RunningNode, startNode } from "../../mod.ts";
+import { DC_ONE } from "./levels.ts";
 import { freePort, until } from "./program.ts";
 import { runsOnWorkers, startWorkers } from "./test_workers.ts";
 
@@ -64,7 +65,8 @@ export async function startCluster(members: readonly ClusterMember[]): Promise<T
   });
   const nodes = await Promise.all(places.map(({ port, rack, datacenter, tokens }, i) => {
     const dynListen = { kind: "tcp", host, port } as const;
-    return startEmbeddedNode({ dynListen, rack, datacenter, tokens, dynSeeds: places, ...members[i]!.settings });
+    const place = { dynListen, rack, datacenter, tokens, dynSeeds: places };
+    return startEmbeddedNode({ ...DC_ONE, ...place, ...members[i]!.settings });
   }));
   await until("all nodes are connected", () =>
     nodes.every(({ running }) => {

@@ -54,19 +54,18 @@ export const samples: Readonly<Record<string, Sample>> = {
     values: { ...localAddresses, servers: "embedded", data_store: "memcached" },
   },
   "two_racks.yml": clusterSample(
-    "One of two nodes, each in its own rack with a Redis server and a replica of every key. Either node may fail.",
+    "One of two nodes, each in its own rack with a Redis server and a replica of every key. A quorum " +
+      "needs both. With both consistency levels at dc_one, either node may fail, but writes can be lost.",
     "--generate-cluster dc1:2x1 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1",
   ),
   "three_racks_quorum.yml": clusterSample(
     "One of six nodes in three racks: replication factor 3, with two nodes in each rack. Reads and writes wait for " +
       "two replicas, so one rack may fail.",
-    "--generate-cluster dc1:3x2 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1 " +
-      "--set read_consistency=dc_quorum --set write_consistency=dc_quorum",
+    "--generate-cluster dc1:3x2 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1",
   ),
   "two_datacenters.yml": clusterSample(
     "One of six nodes in two datacenters with three racks each. Reads and writes wait for two replicas in the " +
       "client's datacenter; writes are also sent to the other one.",
-    "--generate-cluster dc1:3x1,dc2:3x1 --hosts 10.{dc}.0.{rack} --set servers=127.0.0.1:6379:1 " +
-      "--set read_consistency=dc_quorum --set write_consistency=dc_quorum",
+    "--generate-cluster dc1:3x1,dc2:3x1 --hosts 10.{dc}.0.{rack} --set servers=127.0.0.1:6379:1",
   ),
 };

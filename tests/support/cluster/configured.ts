@@ -5,6 +5,7 @@
  *     await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }]);
  *     using client = await cluster.node(1).connect();
  */
+import { DC_ONE_OPTIONS } from "../levels.ts";
 import { type Launch, until } from "../program.ts";
 import { RealCluster } from "./real_cluster.ts";
 
@@ -23,8 +24,8 @@ export interface NodeLocation {
 }
 
 /**
- * Starts the nodes and waits until they are connected. `lines` are added to every configuration file. `release` starts
- * the nodes of another release.
+ * Starts the nodes and waits until they are connected. `lines` are added to every configuration file, and replace those of
+ * `DC_ONE_OPTIONS`. `release` starts the nodes of another release.
  */
 export function startConfiguredCluster(
   locations: readonly NodeLocation[],
@@ -39,14 +40,17 @@ export function startConfiguredCluster(
     await Promise.all(locations.map((location, i) => {
       const node = nodes[i]!;
       const embedded = location.isDurable ? `embedded:${node.disk}/node.db` : "embedded";
+      const added = [...lines, ...location.lines ?? []];
+      const unnamed = Object.entries(DC_ONE_OPTIONS).filter(([key]) => !added.some((line) => line.startsWith(key)));
       return node.configure({
+        ...Object.fromEntries(unnamed),
         dyn_listen: `${location.dynListenHost ?? node.host}:${node.peerPort}`,
         servers: `[${location.redisPort === undefined ? embedded : `127.0.0.1:${location.redisPort}:1`}]`,
         datacenter: location.datacenter ?? "dc1",
         rack: location.rack,
         tokens: `"${location.tokens.join(",")}"`,
         dyn_seeds: JSON.stringify(seeds),
-      }, [...lines, ...location.lines ?? []]).startFromFile(release);
+      }, added).startFromFile(release);
     }));
     for (const node of nodes) {
       const isLinked = async () => (await node.stats()).peer_connections === nodes.length - 1;

@@ -35,7 +35,7 @@ export const deno = (datacenter: string, rack: string, token = 0): MixedLocation
 
 export interface MixedRingOptions {
   readonly engine?: "redis" | "memcached";
-  /** The consistency level for reads and writes. */
+  /** The consistency level for reads and writes. Default: none is named, which means `dc_one` beside C Dynomite. */
   readonly level?: string;
   /**
    * The kinds of nodes that gossip. Default: none. C nodes with gossip may hang in JOINING, so the start doesn't wait
@@ -65,7 +65,7 @@ export function startMixedRing(
   locations: readonly MixedLocation[],
   options: MixedRingOptions = {},
 ): Promise<MixedRing> {
-  const { engine = "redis", level = "DC_ONE", gossip = [], security = defaultSecurity } = options;
+  const { engine = "redis", level, gossip = [], security = defaultSecurity } = options;
   return new MixedRing().setUp(async (ring) => {
     await Deno.writeTextFile(`${ring.folder}/key.pem`, captures.key);
     for (const location of locations) {
@@ -86,7 +86,7 @@ export function startMixedRing(
         ...{ datacenter, rack, tokens: `'${token}'`, dyn_listen: node.peerAddress },
         ...{ data_store: engine === "redis" ? 0 : 1, servers: `\n  - 127.0.0.1:${node.engine.port}:1` },
         ...{ secure_server_option: security, pem_key_file: `${ring.folder}/key.pem` },
-        ...{ read_consistency: level, write_consistency: level },
+        ...level !== undefined && { read_consistency: level, write_consistency: level },
         ...{ enable_gossip: gossip.includes(kind), gos_interval: 1000 },
         ...seeds.length > 0 && { dyn_seeds: seeds.join("") },
       });

@@ -155,6 +155,7 @@ Deno.test("ClusterSettings.applyAll() restores the parameters, but no options or
     apply: (name) => name === "option",
     parse: () => undefined,
     list: () => [],
+    usePeers() {},
     summary: { values: {}, unsafe: [] },
   };
   settings.applyAll();
