@@ -19,6 +19,11 @@ export type Conf = {
   /** `--data` in front of a server: the node keeps the cluster's state and its backlog in files that begin with it. */
   readonly dataPath?: string | undefined;
   /**
+   * True in front of a Memcached server if `replication` isn't named. Racks that already have items then stay
+   * leaderless, because nothing tells which of their values is the latest.
+   */
+  readonly keepsLeaderless?: boolean | undefined;
+  /**
    * `listen`: Address for clients: 0.0.0.0 for every interface, a path for a unix socket, or none. Required without
    * listen_tls or host. With host, the default is port 8102, which is open to other machines only with requirepass,
    * aclfile or insecure.
@@ -253,8 +258,8 @@ export type Conf = {
   readonly readLease: boolean;
   /**
    * `replication`: With ordered, a primary sends the writes to its followers. With leaderless, the client's node sends
-   * them to every rack, which is faster, but replicas can diverge. host requires ordered; without it, the default for a
-   * Memcached server is leaderless.
+   * them to every rack, which is faster, but replicas can diverge. host requires ordered. Memcached servers that
+   * already have items in several racks stay leaderless until you set it.
    */
   readonly replication: "leaderless" | "ordered";
   /**

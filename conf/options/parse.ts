@@ -206,10 +206,9 @@ class ConfParser {
       if (option.shape === "only item" && written.items.length > 1) values.workerServers = parsed;
     }
     this.#applyRedis(values, invalid);
-    // Ordered replication needs Memcached 1.6, and empties the server when its node is restarted.
     const isServer = (values.server as DataStoreAddress | undefined)?.kind !== "embedded";
-    if (values.dataStore === "memcached" && isServer && !invalid.has("replication")) {
-      values.replication ??= "leaderless";
+    if (values.dataStore === "memcached" && isServer && !this.#entries.has("replication")) {
+      values.keepsLeaderless = true;
     }
     for (const [field, option] of optionRows) {
       if (field in values || invalid.has(field) || option.notice !== undefined) continue;

@@ -217,7 +217,7 @@ export const options = {
 export type { Conf, Values };
 
 /** The fields of `Conf` that are options. */
-export type ConfField = Exclude<keyof Conf, "poolName" | "sources" | "workerServers" | "dataPath">;
+export type ConfField = Exclude<keyof Conf, "poolName" | "sources" | "workerServers" | "dataPath" | "keepsLeaderless">;
 
 type OptionRow = readonly [field: string, option: Option<unknown> & { readonly group: Group }];
 

@@ -206,11 +206,13 @@ export class LiveOptions implements OptionControl {
   }
 
   get summary(): OptionSummary {
-    const { levels } = this.#node;
-    const { insecure, enableDebugCommand } = this.#effective;
+    const { levels, logs } = this.#node;
+    const { insecure, enableDebugCommand, keepsLeaderless } = this.#effective;
+    const staysLeaderless = logs.ring.staysLeaderless || (!logs.routing.isAgreed && logs.version.hasLeaderlessMember);
     const unsafe = [
       this.#values.data_store_sync === "off" && "data_store_sync=off",
       levels.write === Consistency.One && "write_consistency=dc_one",
+      keepsLeaderless && staysLeaderless && "replication=leaderless",
       insecure && "insecure=true",
       enableDebugCommand && "enable_debug_command=true",
       this.#serverSyncs?.risk,

@@ -95,6 +95,7 @@ export function nodeOptions(
     rack: conf.rack,
     logs: {
       areOffered: conf.replication === "ordered",
+      keepsLeaderless: conf.keepsLeaderless === true && conf.replication === "ordered",
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
       backlogMemoryBytes: conf.backlogMemoryBytes,

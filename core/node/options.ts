@@ -88,6 +88,8 @@ export interface NodeOptions extends FixedOptions {
   readonly logs?: {
     /** True with `replication: ordered`. */
     readonly areOffered: boolean;
+    /** The logs don't start if that would merge the keys that several racks already have. */
+    readonly keepsLeaderless?: boolean;
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
     readonly copyRate?: number;

@@ -98,6 +98,7 @@ export function createReplication(
     canChange: options.workerLayout === undefined || hasGossip || options.hasLoneWorkers === true,
     hasGossip,
     founders: options.data?.joined?.founders ?? [],
+    keepsLeaderless: options.logs?.keepsLeaderless === true,
     holdsUpgrade: options.logs?.holdsUpgrade === true,
   };
   const leases = {

@@ -28,6 +28,8 @@ export interface RangeHold {
 export interface ReplicationOptions {
   /** The node is configured with `replication: ordered`. */
   readonly offersLog: boolean;
+  /** The logs don't start if that would merge the keys that several racks already have. */
+  readonly keepsLeaderless?: boolean;
   /** Keys can move between nodes. With workers on several machines, that needs gossip. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;

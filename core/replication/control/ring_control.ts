@@ -48,6 +48,10 @@ export class RingControl {
   get canHandOver(): boolean {
     return this.#reconfigurator.movesKeys && this.#peers.allMoveKeys;
   }
+  /** This node has refused to start the logs, because several racks already had keys. */
+  get staysLeaderless(): boolean {
+    return this.#reconfigurator.firstLogs === "refused";
+  }
   /** The datastore supports replication logs, and the desired ring has several replicas of each key. */
   get allowsLogs(): boolean {
     return this.#parts.datastore !== undefined && canShareLogs(this.#reconfigurator.desired.ring);

@@ -119,7 +119,7 @@ export class ServerLogs implements ServerReplicas, Server {
     this.#reportedAt = clock.now();
     logger.error(
       "datastore {datastore} can't be a replica with replication: ordered: expected Memcached 1.6 that allows " +
-        "lru_crawler metadump hash, got {reason}",
+        "lru_crawler metadump hash, got {reason}. For other servers, set replication: leaderless",
       { datastore: formatAddress(this.#host.address), reason: messageOf(error) },
     );
   }
