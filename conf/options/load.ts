@@ -16,7 +16,9 @@ import { type Conf, findOption, type Values } from "./schema.ts";
 import {
   defaultsWithHost,
   fileVariable,
+  findUnknownVariables,
   flagOnlyKeys,
+  listVariables,
   memoryDefaults,
   readSetting,
   readVariable,
@@ -87,6 +89,8 @@ export async function loadProgramConf(
   known?: NodeFile,
   { recall: read = (data) => readNodeFile(nodeFileOf(data)), lacksDefaultData }: LoadOptions = {},
 ): Promise<ProgramConf> {
+  const unknown = findUnknownVariables(listVariables());
+  if (unknown.length > 0) throw new ConfError(COMMAND_LINE, unknown);
   const variables = readVariables();
   const given = { ...variables, ...flags };
   let data = given.data ?? embeddedPathOf(given.servers);

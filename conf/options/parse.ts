@@ -40,6 +40,12 @@ const otherNames: Readonly<Record<string, string>> = {
   seeds: "dyn_seeds",
 };
 
+/** The option, or the name among `others`, that is probably meant by an unknown one. */
+export function suggestOption(written: string, others: readonly string[] = []): string | undefined {
+  const current = optionRows.filter(([, option]) => option.notice === undefined).map(([, option]) => option.key);
+  return otherNames[written.toLowerCase()] ?? suggest(written, [...current, ...others]);
+}
+
 const LENGTH_MAX = 1024 * 1024;
 
 const expectedPool = "expected a pool, such as `dyn_o_mite:`, with the options indented below it";
@@ -186,8 +192,7 @@ class ConfParser {
       const line = outlined?.line ?? 0;
       const found = findOption(key);
       if (found === undefined) {
-        const current = optionRows.filter(([, option]) => option.notice === undefined);
-        const near = otherNames[key.toLowerCase()] ?? suggest(key, current.map(([, option]) => option.key));
+        const near = suggestOption(key);
         // The value isn't shown: it may be a password under a misspelled name.
         const help = near === undefined ? "`dynomite --help options` lists all options" : `did you mean ${near}?`;
         this.#add(line, key, `unknown option; ${help}`);

@@ -1,8 +1,10 @@
 /** Options outside a configuration file: from flags, from the environment, and the defaults that `host` implies. */
 import { parse as parseYaml } from "@std/yaml";
 import { addressOf, isLocal } from "../../core/system/transport.ts";
+import type { ConfProblem } from "./conf_error.ts";
 import type { Option } from "./option.ts";
 import { optionRows, options } from "./schema.ts";
+import { suggestOption } from "./parse.ts";
 import { boolean, peerAddress, Problem } from "./value_types.ts";
 
 /** The text of each value, by the name of its option or one of `flagOnlyKeys`. */
@@ -39,10 +41,34 @@ export function readVariable(variable: string): string | undefined {
     undefined;
 }
 
+const variableKeys = [...optionRows.map(([, { key }]) => key), ...secretKeys.map((key) => `${key}_file`), "data"];
+
 /** The options that the environment sets. */
 export function readVariables(): Settings {
-  const keys = [...optionRows.map(([, { key }]) => key), ...secretKeys.map((key) => `${key}_file`), "data"];
-  return Object.fromEntries(keys.map((key) => [key, readVariable(variableOf(key))]).filter(([, value]) => value));
+  const entries = variableKeys.map((key) => [key, readVariable(variableOf(key))]);
+  return Object.fromEntries(entries.filter(([, value]) => value));
+}
+
+/** The names of all variables; none in a process that may not list them, such as a worker. */
+export function listVariables(): readonly string[] {
+  if (Deno.permissions.querySync({ name: "env" }).state === "prompt") return [];
+  try {
+    return Object.keys(Deno.env.toObject());
+  } catch (error) {
+    // `--ignore-env` and `--deny-env` have the same state.
+    if (error instanceof Deno.errors.NotCapable) return [];
+    throw error;
+  }
+}
+
+/** A problem for each variable that has the prefix, but sets nothing. Its value may be a password, and isn't shown. */
+export function findUnknownVariables(names: readonly string[]): ConfProblem[] {
+  const known = [...variableKeys.map(variableOf), fileVariable];
+  return names.filter((name) => name.startsWith(PREFIX) && !known.includes(name)).map((name) => {
+    const near = suggestOption(name.slice(PREFIX.length), [...secretKeys.map((key) => `${key}_file`), "data", "file"]);
+    const help = near === undefined ? "`dynomite --help options` lists all options" : `did you mean ${variableOf(near)}?`;
+    return { line: 0, key: "", text: `unknown variable; ${help}`, source: name };
+  });
 }
 
 /** An option that has a list takes one as in a file: `[a, b]`. Returns undefined if that is invalid. */

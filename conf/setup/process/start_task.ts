@@ -2,6 +2,7 @@
  * The environment, permissions and V8 flags of the program. The task `start` in deno.json and its permission set have the
  * only list; the compiled program, the demo cluster and the tests take them from there. The set keeps the command short,
  * which `deno task` prints. `-q` silences the runtime's warning that permission sets are experimental.
+ * `--ignore-env` hides the variables that aren't allowed, so that the program can list the others.
  *
  * Every socket read and write leaves garbage, and a large young generation means fewer collections, each of which delays the
  * requests at that moment. V8 shrinks it when a node idles; with `--semi-space-growth-factor` it regrows at once. Its
