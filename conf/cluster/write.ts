@@ -1,11 +1,13 @@
 /** Writes the configuration files of a cluster to a folder. */
+import { randomBytes } from "node:crypto";
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "../options/conf_error.ts";
 import { findOption } from "../options/schema.ts";
 import { exists, readTextFile } from "../options/text_file.ts";
+import { boolean } from "../options/value_types.ts";
 import { createCertificates, withCertificate } from "./certificates.ts";
 import { clusterFiles, fileNameOf } from "./files.ts";
-import { ClusterError, type ClusterRequest, planCluster, type PlannedNode } from "./plan.ts";
+import { ClusterError, type ClusterRequest, type ClusterSetting, planCluster, type PlannedNode } from "./plan.ts";
 
 export interface WrittenNode extends PlannedNode {
   readonly path: string;
@@ -18,7 +20,8 @@ export interface WrittenNode extends PlannedNode {
  * @throws {ClusterError} if the request is invalid or a file can't be written.
  */
 export async function writeCluster(request: ClusterRequest, folder: string): Promise<readonly WrittenNode[]> {
-  const planned = planCluster(request);
+  const settings = [...request.settings ?? [], ...needsSecret(request) ? [newSecret()] : []];
+  const planned = planCluster({ ...request, settings });
   const nodes = request.hasTls ? planned.map(withCertificate) : planned;
   const certificates = request.hasTls ? await createCertificates(nodes) : {};
   try {
@@ -32,7 +35,7 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
     const create = (name: string, text: string, isSecret = false) =>
       Deno.writeTextFile(`${folder}/${name}`, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
     for (const [name, text] of Object.entries(certificates)) await create(name, text, name.endsWith(".key"));
-    const hasSecret = request.settings?.some(({ key }) => findOption(key)?.[1].secret);
+    const hasSecret = settings.some(({ key }) => findOption(key)?.[1].secret);
     for (const { name, text } of clusterFiles(nodes)) await create(name, text, hasSecret);
     return nodes.map((node) => ({ ...node, path: `${folder}/${fileNameOf(node)}` }));
   } catch (error) {
@@ -44,6 +47,17 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
     }
     throw new ClusterError(`${folder}: ${messageOf(error)}`);
   }
+}
+
+/** False if the request chooses another way for the nodes to recognize each other. */
+function needsSecret({ hasTls, settings = [] }: ClusterRequest): boolean {
+  const chooses = ({ key, value }: ClusterSetting) =>
+    key === "secret" || key === "tls_ca_file" || (key === "allow_c_peers" && boolean.parse(value) === true) ||
+    (key === "secure_server_option" && value.toLowerCase() !== "none");
+  return !hasTls && !settings.some(chooses);
+}
+function newSecret(): ClusterSetting {
+  return { key: "secret", value: randomBytes(20).toString("hex") };
 }
 
 /** The value of `--hosts`. `@FILE` stands for the hosts in a file, one per line; `#` starts a comment. */

@@ -9,6 +9,7 @@ import { type Address, addressOf, formatAddress, isWildcard } from "../../core/s
 import { checkJoining } from "./check_joining.ts";
 import { checkTls } from "./check_tls.ts";
 import type { ConfProblem } from "./conf_error.ts";
+import { peerAccessOf, whyPeersAreRefused } from "./peer_access.ts";
 import { type ConfField, options, type Values } from "./schema.ts";
 import { AUTO, canSharePorts, type SeedAddress } from "./value_types.ts";
 import { formatBytes } from "../../core/lib/amounts.ts";
@@ -211,6 +212,8 @@ class Check {
     // An invalid value is missing from the values, and has its own problem.
     if ("dynListen" in this.#values && this.#values.dynListen === undefined) this.#missing("dynListen");
     if ("tokens" in this.#values && !this.#written.has("tokens")) this.#missing("tokens");
+    const areValid = ["secret", "tlsCaFile", "allowLegacyPeers", "insecure"].every((field) => field in this.#values);
+    if (areValid && peerAccessOf(this.#values) === "none") this.problem("dynListen", whyPeersAreRefused.none);
   }
   #hasPeers(): boolean {
     const { dynSeeds = [], enableGossip } = this.#values;

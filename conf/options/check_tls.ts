@@ -38,8 +38,8 @@ export function checkTls(values: Values, { problem, noEffect }: TlsFindings): vo
 function checkPeers(values: Values, { problem, noEffect }: TlsFindings): void {
   const { secureServerOption: security, tlsCaFile, allowLegacyPeers } = values;
   if (security === undefined || allowLegacyPeers === undefined || !("tlsCaFile" in values)) return;
-  if (tlsCaFile === undefined) noEffect("allowLegacyPeers", "tls_ca_file isn't set");
-  else if (!allowLegacyPeers) {
+  if ((values.secret ?? values.host) !== undefined) noEffect("allowLegacyPeers", "peers need the secret");
+  if (tlsCaFile !== undefined && !allowLegacyPeers) {
     if (security !== "all") {
       problem("tlsCaFile", `requires secure_server_option: all, got ${security}; or set allow_c_peers: true`);
     }

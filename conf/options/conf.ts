@@ -72,8 +72,8 @@ export type Conf = {
    */
   readonly sentinelSpread: boolean;
   /**
-   * `dyn_listen`: Address for other nodes; with host, on its port by default. It gives access to all data: keep it on a
-   * private network, or set secret or tls_ca_file.
+   * `dyn_listen`: Address for other nodes; with host, on its port by default. It gives access to all data, so without
+   * secret, tls_ca_file, allow_c_peers or insecure, it admits only this machine, and with a password no peer at all.
    */
   readonly dynListen: Address | undefined;
   /**
@@ -110,7 +110,10 @@ export type Conf = {
    * address, or the other founders haven't joined. As a flag, it applies to one start only.
    */
   readonly newCluster: boolean;
-  /** `insecure`: Serves other machines without requirepass and admin_token, and suppresses the warnings about that. */
+  /**
+   * `insecure`: Serves other machines without a credential: clients without requirepass, the stats port of a node with
+   * host without admin_token, and peers without secret or tls_ca_file.
+   */
   readonly insecure: boolean;
   /**
    * `servers`: The datastore: a Redis or Memcached server, one per worker, or the embedded engine, which without a
@@ -429,8 +432,8 @@ export type Conf = {
    */
   readonly pemKeyFile: string;
   /**
-   * `allow_c_peers`: A node with tls_ca_file also accepts connections without TLS, at any secure_server_option. Set it
-   * while you replace nodes that lack certificates.
+   * `allow_c_peers`: Accepts peers that don't authenticate, even with tls_ca_file, so every program that reaches
+   * dyn_listen can read and change all data. Set it while the ring has C Dynomite, or nodes that lack certificates.
    */
   readonly allowLegacyPeers: boolean;
   /** `mbuf_size`: Must match the setting of any C Dynomite nodes, because they encrypt one buffer at a time. */

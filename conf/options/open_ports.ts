@@ -1,15 +1,20 @@
 /** What a configuration leaves unprotected, and the options that change that. */
 import { Consistency, describeTwoRacks } from "../../core/pipeline/consistency.ts";
 import { type Address, formatAddress, isLocal } from "../../core/system/transport.ts";
+import { peerAccessOf, whyPeersAreRefused } from "./peer_access.ts";
 import type { Conf } from "./schema.ts";
 import { areWorkersAlone } from "./worker_conf.ts";
 
-/** Returns a warning if the peer port gives every program access to the data. */
+/** Returns a warning if the peer port gives every program access to the data, or keeps the other nodes out. */
 export function findOpenPorts(conf: Conf): readonly string[] {
-  const { dynListen, tlsCaFile, allowLegacyPeers } = conf;
-  if (areWorkersAlone(conf) || (conf.secret ?? conf.host) !== undefined) return [];
-  if (dynListen === undefined || isLocal(dynListen) || (tlsCaFile !== undefined && !allowLegacyPeers)) return [];
-  const closing = tlsCaFile === undefined ? "set tls_ca_file" : "set allow_c_peers: false";
+  const { dynListen, tlsCaFile, insecure, allowLegacyPeers } = conf;
+  if (areWorkersAlone(conf) || dynListen === undefined || isLocal(dynListen)) return [];
+  const access = peerAccessOf(conf);
+  if (access === "authenticated") return [];
+  if (access !== "everyone") return [`dyn_listen: ${whyPeersAreRefused[access]}`];
+  const closing = tlsCaFile !== undefined || (allowLegacyPeers && !insecure)
+    ? "set allow_c_peers: false"
+    : "set secret or tls_ca_file";
   const address = formatAddress(dynListen);
   return [
     `dyn_listen: every program that can connect to ${address} can read and change all data without a password: ` +
@@ -34,8 +39,11 @@ export function findWeaknesses(conf: Conf): readonly string[] {
       hasPeers && conf.writeConsistency === Consistency.One && "a write waits for only one replica (write_consistency)",
     ],
     "not fault-tolerant": [twoRacks && `${twoRacks.text}. ${twoRacks.remedy}`],
+    "local only": [
+      hasOpenClients && (conf.requirepass ?? conf.aclFile) === undefined &&
+      "clients on other machines are refused without a password (requirepass, or insecure)",
+    ],
     "not protected": [
-      hasOpenClients && (conf.requirepass ?? conf.aclFile) === undefined && "clients need no password (requirepass)",
       isOpen(statsListen) && conf.adminToken === undefined &&
       "every user of this machine can administer the node (admin_token)",
     ],

@@ -111,9 +111,9 @@ export function nodeOptions(
   };
 }
 
-/** A configuration that asks for no credentials at all, as those of C Dynomite, serves every client. */
-export function protectedPortsOf({ insecure, host, requirepass, aclFile, tlsClientCaFile }: Conf): ProtectedPorts {
-  if (insecure || (host ?? requirepass ?? aclFile) === undefined) return "none";
+/** The ports at which clients of other machines need a password. */
+export function protectedPortsOf({ insecure, tlsClientCaFile }: Conf): ProtectedPorts {
+  if (insecure) return "none";
   return tlsClientCaFile === undefined ? "all" : "plain";
 }
 

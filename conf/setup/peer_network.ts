@@ -1,11 +1,13 @@
 /** Decides how nodes connect to each other: in clear text, with TLS, or as C Dynomite does (net/peer_transport.ts). */
 import { readPemFile } from "../options/certificate_files.ts";
+import { peerAccessOf, whyPeersAreRefused } from "../options/peer_access.ts";
 import type { Conf } from "../options/schema.ts";
 import { DnodeEncryption } from "../../protocols/dnode/encryption.ts";
 import { SharedKey } from "../../protocols/dnode/cipher.ts";
 import { deriveIdentity } from "../../core/system/certificate.ts";
 import { isSecured, type Location } from "../../core/contracts/link_security.ts";
 import { type Logger, messageOf, withFields } from "../../core/system/logger.ts";
+import { GuardedTransport } from "../../core/net/guarded_transport.ts";
 import { findOwnRefusal } from "../../core/net/own_handshake.ts";
 import { PeerTransport } from "../../core/net/peer_transport.ts";
 import type { Tls } from "../../core/net/tls.ts";
@@ -36,12 +38,16 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
     return new TlsTransport(transport, (await tlsOfSecrets([conf.secret], transport)).tls, logger, false);
   }
   if (tls !== undefined && !allowLegacyPeers) return new TlsTransport(transport, tls, logger);
-  if (tls === undefined && security === "none") return transport;
+  const access = peerAccessOf(conf);
+  const guarded = access === "this machine" || access === "none"
+    ? new GuardedTransport(transport, { admitsLocal: access !== "none", reason: whyPeersAreRefused[access] }, logger)
+    : transport;
+  if (tls === undefined && security === "none") return guarded;
 
   const shared = security === "none" ? undefined : await openSharedKey(conf, { ...parts, logger });
   const requestBytesMax = conf.maxRequestBytes + REQUEST_HEAD_BYTES;
   const replyBytesMax = Math.max(requestBytesMax, DATASTORE_REPLY_BYTES_MAX);
-  return new PeerTransport(transport, {
+  return new PeerTransport(guarded, {
     security,
     self: conf,
     tls: tls ?? shared?.tls,

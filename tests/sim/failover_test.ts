@@ -13,6 +13,7 @@ import {
 } from "../../core/system/transport.ts";
 import { type RunningNode, startNode } from "../../mod.ts";
 import { MemoryNetwork } from "../support/memory_transport.ts";
+import { DC_ONE } from "../support/levels.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { type StartOrdered, startRoles } from "../support/ordered_cluster.ts";
 import { racks, show, SimClient, SimCluster } from "../support/sim_cluster.ts";
@@ -240,6 +241,8 @@ Deno.test("a node starts if the host name of a seed is unknown, and follows late
   const start = async (host: string, rack: string, seeds: Conf["dynSeeds"]): Promise<RunningNode> => {
     const conf: Conf = {
       ...defaultConf(),
+      ...DC_ONE,
+      insecure: true,
       listen: { kind: "tcp", host, port: 8102 },
       dynListen: { kind: "tcp", host, port: 8101 },
       datacenter: "dc1",

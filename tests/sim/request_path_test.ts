@@ -85,7 +85,7 @@ Deno.test(`a GET at DC_ONE runs through at most ${FILES_MAX} files`, async () =>
   const serving = serveEngine(engine).catch(() => {});
   const listen = { kind: "tcp", host: "10.0.0.1", port: 8102 } as const;
   const server = { kind: "tcp", host: "10.0.0.2", port: 6379, name: "engine" } as const;
-  const conf = { ...defaultConf(), listen, dynListen: { ...listen, port: 8101 }, server };
+  const conf = { ...defaultConf(), listen, dynListen: { ...listen, port: 8101 }, server, insecure: true };
   const node = await startNode(conf, { transport: network, clock, servesStats: false });
   const client = await network.connect(listen, 1000);
   const get = async () => {

@@ -41,6 +41,7 @@ export class SeedsCluster extends SimWorld {
     const conf = {
       ...defaultConf(),
       ...DC_ONE,
+      insecure: true,
       listen: { kind: "tcp", host, port: 8102 },
       dynListen: { kind: "tcp", host, port: 8101 },
       datacenter: "dc1",

@@ -299,6 +299,8 @@ function confOf(
   return {
     ...defaultConf(),
     ...DC_ONE,
+    // Clients and peers are on other machines, and have no credentials.
+    insecure: true,
     listen: { kind: "tcp", host, port: 8102 },
     dynListen: { kind: "tcp", host, port: 8101 },
     ...location,

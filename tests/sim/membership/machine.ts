@@ -78,6 +78,7 @@ export class Machine extends SimMachine<State> {
     const { host, datacenter, rack, tokens } = this.#description;
     return {
       ...defaultConf(),
+      insecure: true,
       listen: { kind: "tcp", host, port: CLIENT_PORT },
       dynListen: { kind: "tcp", host, port: PEER_PORT },
       datacenter,
