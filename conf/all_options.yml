@@ -43,8 +43,9 @@ dyn_o_mite:
   # false for clients that query several sentinels, such as Redisson.
   #sentinel_spread: false
 
-  # Address for other nodes; with host, on its port by default. It gives access to all data: keep it
-  # on a private network, or set secret or tls_ca_file.
+  # Address for other nodes; with host, on its port by default. It gives access to all data, so
+  # without secret, tls_ca_file, allow_c_peers or insecure, it admits only this machine, and with a
+  # password no peer at all.
   dyn_listen: 127.0.0.1:8101
 
   # Address of the HTTP server for metrics and admin requests. With host, the default is open to other
@@ -79,7 +80,8 @@ dyn_o_mite:
   # address, or the other founders haven't joined. As a flag, it applies to one start only.
   #new_cluster: false
 
-  # Serves other machines without requirepass and admin_token, and suppresses the warnings about that.
+  # Serves other machines without a credential: clients without requirepass, the stats port of a node
+  # with host without admin_token, and peers without secret or tls_ca_file.
   #insecure: false
 
   # ---- Storage ----
@@ -168,9 +170,8 @@ dyn_o_mite:
   #auto_keep_together: false
 
   # Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes a
-  # pipeline store a job before it queues its ID. False is faster. Give all nodes the same value. With
-  # host, the default is true.
-  #atomic_commands: false
+  # pipeline store a job before it queues its ID. False is faster. Give all nodes the same value.
+  #atomic_commands: true
 
   # Orders all writes of a pipeline across shards, and makes commands such as MGET and MSET atomic at
   # every level. Pipelines over several shards become much slower.
@@ -182,16 +183,16 @@ dyn_o_mite:
 
   # ---- Consistency ----
 
-  # What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum, the
-  # default with host: the latest value, if a majority of the local racks is up. dc_safe_quorum: the
-  # same, but never with read_lease. dc_each_safe_quorum: also the latest writes of all other
-  # datacenters.
-  #read_consistency: dc_one
+  # What a read returns. dc_one: one replica's value, even while racks are down. dc_quorum: the latest
+  # value, if a majority of the local racks is up. dc_safe_quorum: the same, but never with
+  # read_lease. dc_each_safe_quorum: also the latest writes of all other datacenters. While the ring
+  # has a C Dynomite node, the default is dc_one.
+  #read_consistency: dc_quorum
 
   # Which replicas must have a write before it is acknowledged. dc_one: one, so a failover can lose
-  # it. dc_quorum, the default with host, and dc_safe_quorum: a majority of the local racks.
-  # dc_each_safe_quorum: a majority in every datacenter.
-  #write_consistency: dc_one
+  # it. dc_quorum and dc_safe_quorum: a majority of the local racks. dc_each_safe_quorum: a majority
+  # in every datacenter. While the ring has a C Dynomite node, the default is dc_one.
+  #write_consistency: dc_quorum
 
   # A primary answers reads at dc_quorum without asking its followers. That assumes that no node's
   # clock runs a quarter slower than another's: a primary whose machine was paused can return outdated
@@ -199,8 +200,8 @@ dyn_o_mite:
   #read_lease: false
 
   # With ordered, a primary sends the writes to its followers. With leaderless, the client's node
-  # sends them to every rack, which is faster, but replicas can diverge. host requires ordered;
-  # without it, the default for a Memcached server is leaderless.
+  # sends them to every rack, which is faster, but replicas can diverge. host requires ordered.
+  # Memcached servers that already have items in several racks stay leaderless until you set it.
   #replication: ordered
 
   # No effect; accepted for C Dynomite's files. Use replication: ordered or dynomite verify --repair.
@@ -348,8 +349,9 @@ dyn_o_mite:
   # isn't set. C Dynomite needs 1024 bits, and uses its own weak encryption.
   #pem_key_file: conf/dynomite.pem
 
-  # A node with tls_ca_file also accepts connections without TLS, at any secure_server_option. Set it
-  # while you replace nodes that lack certificates.
+  # Accepts peers that don't authenticate, even with tls_ca_file, so every program that reaches
+  # dyn_listen can read and change all data. Set it while the ring has C Dynomite, or nodes that lack
+  # certificates.
   #allow_c_peers: false
 
   # Must match the setting of any C Dynomite nodes, because they encrypt one buffer at a time.

@@ -1,6 +1,7 @@
 # One of six nodes in three racks: replication factor 3, with two nodes in each rack. Reads and writes
-# wait for two replicas, so one rack may fail. This command writes all files:
-#   dynomite --generate-cluster dc1:3x2 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1 --set read_consistency=dc_quorum --set write_consistency=dc_quorum --output-dir .
+# wait for two replicas, so one rack may fail. This command writes all files, each with the secret
+# that this sample lacks:
+#   dynomite --generate-cluster dc1:3x2 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1 --output-dir .
 dyn_o_mite:
   listen: 10.0.0.1:8102
   dyn_listen: 10.0.0.1:8101
@@ -10,8 +11,6 @@ dyn_o_mite:
   datacenter: dc1
   rack: rack1
   tokens: 0
-  read_consistency: dc_quorum
-  write_consistency: dc_quorum
   dyn_seeds:
     - 10.0.0.1:8101:rack1:dc1:0
     - 10.0.0.2:8101:rack1:dc1:2147483648

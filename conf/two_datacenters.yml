@@ -1,6 +1,7 @@
 # One of six nodes in two datacenters with three racks each. Reads and writes wait for two replicas in
-# the client's datacenter; writes are also sent to the other one. This command writes all files:
-#   dynomite --generate-cluster dc1:3x1,dc2:3x1 --hosts 10.{dc}.0.{rack} --set servers=127.0.0.1:6379:1 --set read_consistency=dc_quorum --set write_consistency=dc_quorum --output-dir .
+# the client's datacenter; writes are also sent to the other one. This command writes all files, each
+# with the secret that this sample lacks:
+#   dynomite --generate-cluster dc1:3x1,dc2:3x1 --hosts 10.{dc}.0.{rack} --set servers=127.0.0.1:6379:1 --output-dir .
 dyn_o_mite:
   listen: 10.1.0.1:8102
   dyn_listen: 10.1.0.1:8101
@@ -10,8 +11,6 @@ dyn_o_mite:
   datacenter: dc1
   rack: rack1
   tokens: 0
-  read_consistency: dc_quorum
-  write_consistency: dc_quorum
   dyn_seeds:
     - 10.1.0.1:8101:rack1:dc1:0
     - 10.1.0.2:8101:rack2:dc1:0

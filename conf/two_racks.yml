@@ -1,5 +1,6 @@
-# One of two nodes, each in its own rack with a Redis server and a replica of every key. Either node
-# may fail. This command writes all files:
+# One of two nodes, each in its own rack with a Redis server and a replica of every key. A quorum
+# needs both. With both consistency levels at dc_one, either node may fail, but writes can be lost.
+# This command writes all files, each with the secret that this sample lacks:
 #   dynomite --generate-cluster dc1:2x1 --hosts 10.0.0.{n} --set servers=127.0.0.1:6379:1 --output-dir .
 dyn_o_mite:
   listen: 10.0.0.1:8102

@@ -1,9 +1,10 @@
 # Two datacenters with two racks each. Every rack is one node with its own Redis server, so each key has four replicas.
 # A quorum needs both racks of a datacenter: add a third to each before you rely on it.
+# Put SECRET and PASSWORD into a file .env next to this one, as docs/operate/install.md shows, or export them. Then:
 #
 #     docker compose --project-name dynomite -f conf/deploy/compose-datacenters.yaml up --build --detach --wait
-#     redis-cli -p 8102 set city Lisbon      dc1, rack1
-#     redis-cli -p 8132 get city             dc2, rack2
+#     redis-cli -p 8102 -a $PASSWORD set city Lisbon      dc1, rack1
+#     redis-cli -p 8132 -a $PASSWORD get city             dc2, rack2
 x-node: &node
   image: dynomite:local
   pull_policy: never
@@ -19,6 +20,9 @@ x-node: &node
     net.ipv4.tcp_keepalive_intvl: 100
     net.ipv4.tcp_keepalive_probes: 3
   mem_limit: 768m
+  environment:
+    DYNOMITE_CONF_SECRET: ${SECRET:?the secret of the nodes}
+    DYNOMITE_CONF_REQUIREPASS: ${PASSWORD:?the password of clients}
   logging: &logging
     driver: json-file
     options: { max-size: 10m, max-file: "3" }

@@ -28,7 +28,9 @@ export function findWeaknesses(conf: Conf): readonly string[] {
   const hasPeers = dynSeeds.length > 0 || enableGossip || dynSeedProvider !== "simple_provider";
   const isOpen = (address: Address | undefined) => address !== undefined && !isLocal(address) && !conf.insecure;
   const hasOpenClients = isOpen(listen) || (isOpen(listenTls) && conf.tlsClientCaFile === undefined);
-  const racks = new Set([conf, ...dynSeeds].filter((one) => one.datacenter === conf.datacenter).map(({ rack }) => rack));
+  const racks = new Set(
+    [conf, ...dynSeeds].filter((one) => one.datacenter === conf.datacenter).map(({ rack }) => rack),
+  );
   const twoRacks = describeTwoRacks(conf.datacenter, racks.size, {
     read: conf.readConsistency,
     write: conf.writeConsistency,

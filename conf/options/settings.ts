@@ -66,7 +66,9 @@ export function findUnknownVariables(names: readonly string[]): ConfProblem[] {
   const known = [...variableKeys.map(variableOf), fileVariable];
   return names.filter((name) => name.startsWith(PREFIX) && !known.includes(name)).map((name) => {
     const near = suggestOption(name.slice(PREFIX.length), [...secretKeys.map((key) => `${key}_file`), "data", "file"]);
-    const help = near === undefined ? "`dynomite --help options` lists all options" : `did you mean ${variableOf(near)}?`;
+    const help = near === undefined
+      ? "`dynomite --help options` lists all options"
+      : `did you mean ${variableOf(near)}?`;
     return { line: 0, key: "", text: `unknown variable; ${help}`, source: name };
   });
 }

@@ -137,7 +137,8 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
 
 /** A standard cluster is told how many of its copies are missing instead (verdict.ts). */
 function noticesOfRacks({ topology, levels, options }: AdminNode): Notice[] {
-  const found = describeTwoRacks(topology.local.datacenter, topology.localRacks.length, levels);
+  const { name, racks } = topology.datacenters.find(({ name }) => name === topology.local.datacenter)!;
+  const found = describeTwoRacks(name, racks.length, levels);
   if (found === undefined || options.data?.joined !== undefined) return [];
   return [{ about: "settings", name: null, state: "two-racks", problem: false, ...found }];
 }

@@ -157,6 +157,8 @@ testInstalled("two nodes form a cluster, and one keeps serving without the other
       "datacenter: dc1",
       `rack: ${rack}`,
       "tokens: 0",
+      "read_consistency: dc_one",
+      "write_consistency: dc_one",
       `dyn_seeds: [${seeds.join(", ")}]`,
     ]);
   }

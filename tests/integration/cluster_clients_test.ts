@@ -286,7 +286,8 @@ Deno.test(
     const authority = await TestAuthority.create();
     const { authorities: _, ...files } = folder.write("node", await authority.issue());
     const listenTls = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
-    await using nodes = await Nodes.start(1, 2, { ...bySlots, ...files, listenTls, requirepass: "secret" });
+    const access = { requirepass: "secret", allowLegacyPeers: true };
+    await using nodes = await Nodes.start(1, 2, { ...bySlots, ...files, listenTls, ...access });
     await until(
       "each node knows that the other one is ready",
       () => nodes.all.every(({ running }) => running.node.clientAddresses.find("").length === 2),

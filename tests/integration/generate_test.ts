@@ -33,7 +33,7 @@ Deno.test("--generate-cluster writes valid files and never overwrites one", () =
     const args = ["--generate-cluster", "dc1:2x2", "--output-dir", "made/here", "--hosts", "@hosts.txt"];
     const { code, stdout, stderr } = await runProgram(args, folder);
     assertEquals(code, 0);
-    assertMatch(stderr, /^not durable: .*\nnot protected: .*\ndyn_listen: every program .*\n$/);
+    assertMatch(stderr, /^not fault-tolerant: dc1 has two racks.* dc_one.*\nlocal only: .*\nnot protected: .*\n$/);
     const names = filesIn(`${folder}/made/here`);
     assertEquals(names, [1, 2].flatMap((rack) => [1, 2].map((node) => `dc1-rack${rack}-node${node}.yml`)));
     assertEquals(
@@ -43,9 +43,12 @@ Deno.test("--generate-cluster writes valid files and never overwrites one", () =
     for (const name of names) {
       const tested = await runProgram(["-t", "-c", name], `${folder}/made/here`);
       assertEquals(tested.code, 0);
-      // Without --tls, every program that can connect to the port for nodes has all rights.
-      assertMatch(tested.stderr, /^(not .*\n){2}\S+: dyn_listen: every program .*\ndynomite: .* syntax is valid\n$/);
+      assertEquals(tested.stderr, `${stderr}dynomite: configuration file '${name}' syntax is valid\n`);
     }
+    const paths = names.map((name) => `${folder}/made/here/${name}`);
+    const secrets = new Set(paths.map((path) => parseConf(Deno.readTextFileSync(path), path).conf.secret));
+    assertEquals([...secrets].map((secret) => secret?.length), [40]);
+    for (const path of paths) assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
 
     await Deno.remove(`${folder}/made/here/${names[0]}`);
     const again = await runProgram(args, folder);
@@ -94,7 +97,7 @@ Deno.test("--generate-cluster --tls writes a certificate for each node, and priv
     const args = ["--generate-cluster", "dc1:2x1", "--tls", "--output-dir", "."];
     const generated = await runProgram(args, folder);
     assertEquals(generated.code, 0);
-    assertMatch(generated.stderr, /^not durable: .*\n$/);
+    assertMatch(generated.stderr, /^not fault-tolerant: .*\n$/);
     const nodes = ["dc1-rack1-node1", "dc1-rack2-node1"];
     const files = ["ca.crt", "ca.key", ...nodes.flatMap((name) => [`${name}.crt`, `${name}.key`, `${name}.yml`])];
     assertEquals(filesIn(folder), files);

@@ -2,6 +2,7 @@
 import { assertEquals } from "@std/assert";
 import type { Machine } from "../support/cluster/machine.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
+import { DC_ONE_OPTIONS } from "../support/levels.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
 
@@ -11,6 +12,7 @@ type Node = Machine & { readonly line: string };
 async function startNode(cluster: RealCluster, rack: string, token: number, seed?: Node): Promise<Node> {
   const node = cluster.add({ host: `127.0.0.${cluster.nodes.length + 1}` });
   await node.startWith({
+    ...DC_ONE_OPTIONS,
     dyn_listen: node.peerAddress,
     rack,
     tokens: token,

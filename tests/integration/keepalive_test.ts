@@ -58,7 +58,7 @@ for (const workers of [1, 2]) {
 testWith([NAMESPACES], "a vanished client of Memcached is dropped", async () => {
   await using network = await NamespaceCluster.create();
   const node = await addMachine(network);
-  await node.start("--set data_store=memcached --set listen=0.0.0.0:11211").says("is ready");
+  await node.start("--set data_store=memcached --set listen=0.0.0.0:11211 --insecure").says("is ready");
   using client = await Deno.connect({ hostname: node.host, port: 11211 });
   await client.write(encode("get a\r\n"));
   assertEquals(await client.read(new Uint8Array(100)), "END\r\n".length);

@@ -5,6 +5,7 @@
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parse } from "@std/yaml";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
+import { DC_ONE } from "../support/levels.ts";
 import { freePort } from "../support/program.ts";
 import { type Family, parseMetrics } from "../support/prometheus_text.ts";
 import { type Expression, parsePromql } from "../support/promql.ts";
@@ -67,6 +68,7 @@ async function liveFamilies(): Promise<Map<string, Family>> {
     listenTls: { kind: "tcp", host: "127.0.0.1", port: 0 },
     tlsCertFile,
     tlsKeyFile,
+    ...DC_ONE,
     dynSeeds: [seed("rack2", "localdc"), seed("rack1", "otherdc")],
     tokens: [0],
   });

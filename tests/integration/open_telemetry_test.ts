@@ -52,6 +52,8 @@ Deno.test("a traced request is exported as a span, with a child span for each re
   dyn_listen: 127.0.0.1:${peerPort}
   stats_listen: 127.0.0.1:${statsPort}
   tokens: 0
+  read_consistency: dc_one
+  write_consistency: dc_one
   dyn_seeds:
   - 127.0.0.1:${deadPort}:rack2:localdc:0
   servers:

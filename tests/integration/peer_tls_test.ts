@@ -9,6 +9,7 @@ import { DenoTransport } from "../../core/net/deno_transport.ts";
 import { Tls } from "../../core/net/tls.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { CertificateFolder, type IssuedFiles, TestAuthority } from "../support/certificates.ts";
+import { DC_ONE } from "../support/levels.ts";
 import { freePort, until } from "../support/program.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { RecordingTransport } from "../support/recording_transport.ts";
@@ -29,7 +30,7 @@ async function startRacks(settings: readonly Partial<Conf>[], logger = new Recor
     const dynListen = { kind: "tcp", host: "127.0.0.1", port } as const;
     const dynSeeds = places.filter((place) => place.port !== port);
     const conf = { dynListen, rack, datacenter, tokens, dynSeeds, secureServerOption: "all", ...settings[i]! } as const;
-    return startEmbeddedNode(conf, { transport, logger });
+    return startEmbeddedNode({ ...DC_ONE, ...conf }, { transport, logger });
   }));
   return { nodes, transport, logger, port: places[0]!.port };
 }

@@ -375,6 +375,14 @@ Deno.test("--port and --data override the port for clients and the embedded engi
   assertEquals([...Deno.readDirSync(here.folder)].filter(({ name }) => name.startsWith("other.db")), []);
 });
 
+Deno.test("a misspelled variable refuses the start, and its value isn't shown", async () => {
+  await using space = await createWorkspace();
+  const env = { ...Deno.env.toObject(), DYNOMITE_CONF_REQUIRE_PASS: "hunter2" };
+  const { code, stderr } = await runProgram(["-c", "node.yml"], space.folder, { env });
+  assertEquals([code, stderr.includes("hunter2")], [1, false]);
+  assertStringIncludes(stderr, "DYNOMITE_CONF_REQUIRE_PASS: unknown variable; did you mean DYNOMITE_CONF_REQUIREPASS?");
+});
+
 Deno.test("flags add to the file of DYNOMITE_CONF_FILE, and -c replaces it", async () => {
   await using space = await createWorkspace();
   const ports = `  listen: 0.0.0.0:${space.port}\n  stats_listen: 0.0.0.0:${freePort()}\n`;

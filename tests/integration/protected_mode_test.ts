@@ -47,8 +47,11 @@ testOn("a password that is removed at run time opens no port", async (a, b) => {
   }
 });
 
-testOn("a configuration without any credentials serves every client", async (a, b) => {
+testOn("a configuration without any credentials serves other machines only with --insecure", async (a, b) => {
   await a.start("--set listen=0.0.0.0:8102").says("is ready");
+  assertEquals([await send(b, "", "PING"), await send(a, "-h 127.0.0.1", "PING")], ["DENIED", "PONG"]);
+  await a.stop();
+  await a.start("--set listen=0.0.0.0:8102 --insecure").says("is ready");
   assertEquals(await send(b, "", "PING"), "PONG");
 });
 

@@ -41,7 +41,7 @@ for (const workers of [1, 2]) {
     await using stack = new AsyncDisposableStack();
     const { port, node, client, write, get, log, reload } = await startProgram(stack, `workers: ${workers}`);
     await client.call("CONFIG", "SET", "slowlog_max_len", "7");
-    await write("write_consistency: dc_quorum", "timeout: 9s", "data_store_maxmemory: 64mb", "backlog: 99");
+    await write("write_consistency: dc_one", "timeout: 9s", "data_store_maxmemory: 64mb", "backlog: 99");
     assertEquals(
       await reload(),
       "200 changed: data_store_maxmemory, write_consistency, timeout; a restart is needed for: backlog\n",
@@ -51,13 +51,13 @@ for (const workers of [1, 2]) {
       using other = await RespClient.connect(port);
       const values = [];
       for (const name of ["write_consistency", "slowlog_max_len", "backlog"]) values.push(await get(name, other));
-      assertEquals(values, ["dc_quorum", "7", "512"]);
+      assertEquals(values, ["dc_one", "7", "512"]);
     }
     assertEquals(await get("maxmemory"), String(64 << 20));
 
-    await write("read_consistency: dc_quorum", "timeout: soon");
+    await write("read_consistency: dc_one", "timeout: soon");
     assertMatch(await reload(), /^422 no option has changed: node\.yml:\d+: timeout: expected an integer/);
-    assertEquals([await get("read_consistency"), await get("write_consistency")], ["dc_one", "dc_quorum"]);
+    assertEquals([await get("read_consistency"), await get("write_consistency")], ["dc_quorum", "dc_one"]);
 
     await write("log_format: json", "admin_token: secret");
     node.kill("SIGHUP");

@@ -62,7 +62,7 @@ async function checkCluster(text: string, command: string): Promise<void> {
     assertEquals(tested.code, 0);
     assertMatch(
       tested.stderr,
-      /^(not (durable|protected): .*\n)*(sample.yml: dyn_listen: every program .*\n)?dynomite: .* 'sample.yml' syntax is valid\n$/,
+      /^(not fault-tolerant: .*\n)?local only: .*\nnot protected: .*\nsample.yml: dyn_listen: peers .*\ndynomite: .* 'sample.yml' syntax is valid\n$/,
     );
     const written = await writeCluster({ ...request, settings: [...request.settings!, ...ownSettings] }, folder);
     // All at once, because a node waits some seconds for its peers before it is ready.

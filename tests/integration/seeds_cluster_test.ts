@@ -3,6 +3,7 @@ import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
 import { DnsServer } from "../support/dns_server.ts";
 import { FloridaServer } from "../support/florida_server.ts";
+import { dcOneUnlessNamed } from "../support/levels.ts";
 import { freePort, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
@@ -76,7 +77,8 @@ async function startNode(
   const node = cluster.add({ name: host });
   node.env = source.environment;
   const options = { dyn_listen: `${host}:${peerPort}`, datacenter: "dc1", gos_interval: 100 };
-  await node.configure(options, [...position, ...source.conf]).startFromFile();
+  const lines = [...position, ...source.conf];
+  await node.configure({ ...dcOneUnlessNamed(lines), ...options }, lines).startFromFile();
   const client = await node.connect();
   return {
     call: async (...args: string[]) => (await client.call(...args)).text,

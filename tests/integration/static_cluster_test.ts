@@ -118,7 +118,7 @@ Deno.test("--data in front of a server refuses a data file, and a path that can'
 });
 
 Deno.test("ACL LOAD brings a replaced password back on no static node", async () => {
-  await using cluster = twoDatacenters(() => ({ requirepass: "old", aclfile: "users.acl" }));
+  await using cluster = twoDatacenters(() => ({ requirepass: "old", aclfile: "users.acl", allow_c_peers: "true" }));
   for (const { disk } of cluster.nodes) Deno.writeTextFileSync(`${disk}/users.acl`, "user ann on >pw +@all\n");
   await cluster.explain(async () => {
     await startAll(cluster);

@@ -75,9 +75,9 @@ Deno.test("the stats port lists the paths for an unknown path, and the allowed m
 Deno.test("the stats port accepts changes with GET and POST", async () => {
   await using node = await serve();
   const level = async () => (await node.ask("GET /get_consistency")).body.split("\r\n")[0];
-  assertEquals(await level(), "Read Consistency: DC_ONE");
-  assertEquals((await node.ask("GET /set_consistency/read/dc_quorum")).body, "OK\r\n");
   assertEquals(await level(), "Read Consistency: DC_QUORUM");
+  assertEquals((await node.ask("GET /set_consistency/read/dc_safe_quorum")).body, "OK\r\n");
+  assertEquals(await level(), "Read Consistency: DC_SAFE_QUORUM");
   assertEquals((await node.ask("POST /set_consistency/read/dc_one", "Content-Length: 0")).body, "OK\r\n");
   assertEquals(await level(), "Read Consistency: DC_ONE");
 });

@@ -245,7 +245,7 @@ testWith([LOOPBACK_ADDRESSES], "a cluster has one set of users", async () => {
     tokens: [0],
     lines: node < 2 ? [`aclfile: ${files[node]}`] : [],
   }));
-  await using cluster = await startConfiguredCluster(locations, ["replication: ordered"]);
+  await using cluster = await startConfiguredCluster(locations, ["replication: ordered", "allow_c_peers: true"]);
   const call = async (node: number, ...command: string[]) => {
     using client = await cluster.node(node).connect();
     return (await client.call(...command)).text;

@@ -21,7 +21,9 @@ async function start(locations = ONE_EACH, options: SimClusterOptions = {}): Pro
 }
 const nodeAt = (cluster: SimCluster, index: number) => cluster.nodes.at(index)!.running.node;
 function findingsAt(cluster: SimCluster, index: number) {
-  return examine(describeTopology(ringOf(nodeAt(cluster, index)), "murmur", undefined), []);
+  const topology = describeTopology(ringOf(nodeAt(cluster, index)), "murmur", undefined);
+  // Without the advice about the simulated cluster's options.
+  return examine({ ...topology, notices: topology.notices.filter(({ about }) => about !== "settings") }, []);
 }
 const isHealthy = (cluster: SimCluster, index: number) =>
   findingsAt(cluster, index).every(({ level }) => level === "healthy");

@@ -3,7 +3,8 @@ import { decode, encode } from "../../core/lib/bytes.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
 Deno.test("a remote Memcached client can't log in to a protected node that has lost its password", async () => {
-  await using cluster = await SimCluster.start(racks(1), { conf: { dataStore: "memcached", requirepass: "pw" } });
+  const conf = { dataStore: "memcached", requirepass: "pw", insecure: false } as const;
+  await using cluster = await SimCluster.start(racks(1), { conf });
   const { node } = cluster.nodes[0]!.running;
   node.auth.password = undefined;
   const connection = await cluster.network.connect(node.ports.listenAddress, 1000);

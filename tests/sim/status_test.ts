@@ -19,7 +19,9 @@ async function start(locations: readonly NodeLocation[], level: Consistency = Co
   return cluster;
 }
 function topologyAt(cluster: SimCluster, index: number): TopologyBody {
-  return { ...describeTopology(ringOf(nodeOf(cluster, index)), "murmur", undefined), copies: 1 };
+  const topology = describeTopology(ringOf(nodeOf(cluster, index)), "murmur", undefined);
+  // Every simulated cluster has `insecure`.
+  return { ...topology, notices: topology.notices.filter(({ state }) => state !== "unsafe"), copies: 1 };
 }
 function lagsAt(cluster: SimCluster, index: number): string[] {
   return topologyAt(cluster, index).datacenters[0]!.racks.map(({ nodes }) => lagText(nodes[0]!.replicas!));

@@ -6,7 +6,12 @@ import { startRedis } from "../support/real_servers.ts";
 import { PREVIOUS_RELEASE, testWithRelease } from "../support/releases.ts";
 import { until } from "../support/until.ts";
 
-const QUORUM = ["read_consistency: dc_quorum", "write_consistency: dc_quorum", "requirepass: password-0"];
+const QUORUM = [
+  "read_consistency: dc_quorum",
+  "write_consistency: dc_quorum",
+  "requirepass: password-0",
+  "allow_c_peers: true",
+];
 const libraryOf = (name: string) => `#!lua name=${name}\nredis.register_function('${name}', function() return 7 end)`;
 
 /** Changes the password, a user, a setting and a library in each round, and checks all of them at each node. */

@@ -17,7 +17,11 @@ function clusterSample(purpose: string, flags: string): Sample {
   const { generateCluster, ...request } = parseFlags(args.split(" "));
   const nodes = planCluster({ ...request, datacenters: generateCluster! });
   return {
-    ...describeNode(nodes[0]!, nodes, `${purpose} This command writes all files, each with the secret that this sample lacks:`),
+    ...describeNode(
+      nodes[0]!,
+      nodes,
+      `${purpose} This command writes all files, each with the secret that this sample lacks:`,
+    ),
     command: `dynomite ${args}`,
   };
 }

@@ -5,7 +5,7 @@
  *     await using cluster = await startConfiguredCluster([{ rack: "r1", tokens: [0] }, { rack: "r2", tokens: [0] }]);
  *     using client = await cluster.node(1).connect();
  */
-import { DC_ONE_OPTIONS } from "../levels.ts";
+import { dcOneUnlessNamed } from "../levels.ts";
 import { type Launch, until } from "../program.ts";
 import { RealCluster } from "./real_cluster.ts";
 
@@ -41,9 +41,8 @@ export function startConfiguredCluster(
       const node = nodes[i]!;
       const embedded = location.isDurable ? `embedded:${node.disk}/node.db` : "embedded";
       const added = [...lines, ...location.lines ?? []];
-      const unnamed = Object.entries(DC_ONE_OPTIONS).filter(([key]) => !added.some((line) => line.startsWith(key)));
       return node.configure({
-        ...Object.fromEntries(unnamed),
+        ...dcOneUnlessNamed(added),
         dyn_listen: `${location.dynListenHost ?? node.host}:${node.peerPort}`,
         servers: `[${location.redisPort === undefined ? embedded : `127.0.0.1:${location.redisPort}:1`}]`,
         datacenter: location.datacenter ?? "dc1",

@@ -79,7 +79,7 @@ Deno.test("checkConf() lists options of replication that have no effect", () => 
   for (const server of ["servers: embedded", "servers: 127.0.0.1:6379:1"]) {
     assertEquals(noticed(server, ...options), []);
     assertEquals(noticed(server, "data_store: 1", ...options), []);
-    assertEquals(noticed(server, "data_store: 1", "primary_timeout: 2000").length, server.endsWith("embedded") ? 0 : 1);
+    assertEquals(noticed(server, "data_store: 1", "primary_timeout: 2000"), []);
     assertEquals(noticed(server, "replication: leaderless", "primary_timeout: 2000"), ["primary_timeout"]);
   }
 });

@@ -70,7 +70,7 @@ Deno.test("describeConf() returns the options by name, without secrets", () => {
   assertEquals(valueOf("listen"), "[::1]:8102");
   assertEquals(valueOf("tokens"), "1,2");
   assertEquals(valueOf("max_request_bytes"), "64mb");
-  assertEquals(valueOf("read_consistency"), "dc_one");
+  assertEquals(valueOf("read_consistency"), "dc_quorum");
   assertEquals(valueOf("hash_tag"), "");
   assert(!JSON.stringify(settings).includes("hunter"));
 });

@@ -168,7 +168,7 @@ const current: readonly Row[] = [
   { key: "recon_iv_file", valid: [["conf/recon_iv.pem", ""]], invalid: ["''"], notice: "no effect" },
   ...["read_consistency", "write_consistency"].map((key) => ({
     key,
-    default: "dc_one",
+    default: "dc_quorum",
     valid: [
       own("dc_one"),
       ["DC_QUORUM", "dc_quorum"],
@@ -268,7 +268,7 @@ const ours: readonly Row[] = [
   { key: "script_private_copies", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "auto_keep_together", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "read_lease", valid: [own("true"), own("false")], invalid: ["maybe"] },
-  { key: "atomic_commands", valid: [own("true"), own("false")], invalid: ["maybe"] },
+  { key: "atomic_commands", default: "true", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "strict_order", valid: [own("true"), own("false")], invalid: ["maybe"] },
   { key: "sentinel_port_offset", valid: [own("0"), own("20000")], invalid: ["-1", "65535"] },
   { key: "standalone_port", valid: [own("true"), own("false")], invalid: ["maybe"] },

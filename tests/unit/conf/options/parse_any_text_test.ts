@@ -97,7 +97,8 @@ Deno.test("parseConf() reads back what formatField() writes", async () => {
     const entry = ([key, value]: [string, unknown]) => `${key}: ${JSON.stringify(value)}`;
     const entries = Object.entries(written).map(entry);
     const text = flow ? `p: {${entries.join(",\n  ")}}` : `p:\n${entries.map((line) => `  ${line}\n`).join("")}`;
-    const conf = read(text);
+    // What is written back names `replication`.
+    const { keepsLeaderless: _, ...conf } = read(text);
     const values = conf as unknown as Record<string, unknown>;
     const again = optionRows.flatMap(([field, option]) => {
       const texts = option.notice === undefined ? formatField(option, values[field]) : [];

@@ -67,7 +67,7 @@ Deno.test("parseConf() fills in the defaults", () => {
   assertEquals(conf.dynSeeds, []);
   assertEquals(conf.hash, "murmur");
   assertEquals(conf.hashTag, undefined);
-  assertEquals(conf.readConsistency, Consistency.One);
+  assertEquals(conf.readConsistency, Consistency.Quorum);
   assertEquals(conf.maxRequestBytes, 64 * 1024 * 1024);
   assertEquals(conf.bufferBudgetBytes, AUTO);
 });
@@ -285,7 +285,10 @@ Deno.test("parseConf() reports options without effect", () => {
     noticesOf(`p: {listen: 127.0.0.1:8102, servers: 127.0.0.1:6379:1, data_store_sync: normal${more}}`);
   assertEquals(ofServer(""), "");
   assertStringIncludes(ofServer(", data_store: memcached"), "data_store_sync: no effect");
-  assertStringIncludes(noticesOf(pool("read_repairs_enabled: true")), "must both be above dc_one");
+  assertStringIncludes(
+    noticesOf(pool("read_repairs_enabled: true", "read_consistency: dc_one")),
+    "must both be above dc_one",
+  );
   assertStringIncludes(noticesOf(pool("timeout: 0")), "timeout: 0 means unset, as in C Dynomite: the default, 5000,");
 });
 

@@ -1,0 +1,177 @@
+/** What a static cluster does with files that name no levels, replication or credentials. */
+import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { parseConf } from "../../conf/options/parse.ts";
+import type { Conf } from "../../conf/options/schema.ts";
+import { describeTopology, ringOf } from "../../core/admin/cluster.ts";
+import { Consistency } from "../../core/pipeline/consistency.ts";
+import { FakePeer } from "../support/fake_peer.ts";
+import { LineClient } from "../support/line_client.ts";
+import { racks, SimCluster } from "../support/sim_cluster.ts";
+import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
+import { message } from "../support/sim_peer_link.ts";
+
+/** The options under test, as a file with these lines has them. */
+function optionsOf(...lines: string[]): Partial<Conf> {
+  const { conf } = parseConf(["p:", "listen: 10.0.0.1:8102", "servers: 127.0.0.1:1", ...lines].join("\n  "), "p.yml");
+  const { readConsistency, writeConsistency, atomicCommands, dataStore, replication, keepsLeaderless } = conf;
+  const sources = Object.fromEntries(lines.map((line) => [line.split(":")[0], "file"]));
+  return { readConsistency, writeConsistency, atomicCommands, dataStore, replication, keepsLeaderless, sources };
+}
+const nodeOf = ({ nodes }: SimCluster, index: number) => nodes[index]!.running.node;
+function noticesAt(cluster: SimCluster, index: number): string {
+  const { notices } = describeTopology(ringOf(nodeOf(cluster, index)), "murmur", undefined);
+  return notices.map(({ text, remedy }) => `${text}. ${remedy}`).join("\n");
+}
+
+// ---- Levels
+Deno.test("a node that is cut off grants no lock", async () => {
+  await using cluster = await SimCluster.start(racks(3), { conf: optionsOf() });
+  await cluster.ready();
+  for (const other of [1, 2]) cluster.cut(0, other);
+  await cluster.clock.run(5_000);
+  assertMatch(await cluster.call(0, "SET", "lock", "ann", "NX"), /^-/);
+  assertEquals(await cluster.call(1, "SET", "lock", "ben", "NX"), "OK");
+});
+
+Deno.test("MGET never sees a part of an MSET over two shards", async () => {
+  await using cluster = await SimCluster.start(racks(3, 2), { conf: optionsOf(), delayMs: 1, jitterMs: 5 });
+  await cluster.ready();
+  const keys = [..."abcdefgh"];
+  assert(new Set(keys.map((key) => cluster.ownerOf(key))).size > 1);
+  const [writer, reader] = [await cluster.connect(0), await cluster.connect(3)];
+  for (let round = 0; round < 30; round++) {
+    const [, [read]] = await Promise.all([
+      writer.pipeline([["MSET", ...keys.flatMap((key) => [key, round])]]),
+      reader.pipeline([["MGET", ...keys]]),
+    ]);
+    assertEquals(new Set(read!.items!.map(({ text }) => text)).size, 1, `round ${round}`);
+  }
+  for (const client of [writer, reader]) client.close();
+});
+
+Deno.test("status says that a quorum needs both of two racks, unless the levels are dc_one", async () => {
+  await using cluster = await SimCluster.start(racks(2), { conf: optionsOf() });
+  await cluster.ready();
+  assertMatch(noticesAt(cluster, 0), /^dc1 has two racks, and a quorum needs both.* to dc_one/m);
+  assertEquals(
+    await cluster.call(0, "CONFIG", "SET", "read_consistency", "dc_one", "write_consistency", "dc_one"),
+    "OK",
+  );
+  await cluster.clock.run(2_000);
+  assert(!noticesAt(cluster, 0).includes("two racks"));
+  assertStringIncludes(noticesAt(cluster, 0), "write_consistency=dc_one is unsafe");
+});
+
+Deno.test("unnamed levels are dc_one from the first answer of a C node until it is replaced", async () => {
+  const conf = optionsOf("read_consistency: dc_quorum");
+  await using cluster = await SimCluster.start(racks(2), { conf });
+  const { levels } = nodeOf(cluster, 0);
+  await cluster.crash(1);
+  {
+    using _legacy = new FakePeer(cluster.network, "10.0.0.2");
+    await cluster.clock.run(15_000);
+    assertEquals(levels, { read: Consistency.Quorum, write: Consistency.One });
+  }
+  await cluster.clock.run(15_000);
+  assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
+  await cluster.restart(1);
+  await cluster.clock.run(15_000);
+  assertEquals(levels, { read: Consistency.Quorum, write: Consistency.Quorum });
+});
+
+// ---- Memcached servers
+const MEMCACHED = "data_store: memcached";
+const set = (key: string, value: string) => `set ${key} 0 0 ${value.length}\r\n${value}\r\n`;
+async function send(cluster: SimCluster, index: number, requests: string): Promise<string[]> {
+  const client = await connectMemcached(cluster, index);
+  const lines = await callMemcached(cluster, client, requests);
+  client.connection.close();
+  return lines;
+}
+const haveLogs = ({ nodes }: SimCluster) => nodes.map(({ running }) => running.node.logs.hasLogs);
+
+Deno.test("a node in front of Memcached gets the deletions that it has missed", async () => {
+  await using cluster = await SimCluster.start(racks(3), { conf: optionsOf(MEMCACHED), hasMemcached: true });
+  await cluster.ready();
+  assertEquals(await send(cluster, 0, set("gone", "old") + set("kept", "old")), ["STORED", "STORED"]);
+  await cluster.clock.run(3_000);
+  await cluster.stop(2);
+  assertEquals(await send(cluster, 0, "delete gone\r\n"), ["DELETED"]);
+  await cluster.restart(2);
+  await cluster.ready();
+  assertEquals(["gone", "kept"].map((key) => cluster.memcached[2]!.get(key)), [undefined, "old"]);
+});
+
+for (const size of [1, 2]) {
+  Deno.test(`leaderless Memcached servers are merged only on request (${size} per rack)`, async () => {
+    const conf = optionsOf(MEMCACHED, "replication: leaderless");
+    await using cluster = await SimCluster.start(racks(3, size), { conf, hasMemcached: true, splitsOnceIn: 0 });
+    const keys = [..."abcdefgh"];
+    const indexes = [...cluster.nodes.keys()];
+    const setAll = async (index: number, value: string) =>
+      assertEquals(await send(cluster, index, keys.map((key) => set(key, value)).join("")), keys.map(() => "STORED"));
+    const contents = () => cluster.memcached.map((server) => keys.map((key) => server.get(key)));
+    const restartAll = async (conf: Partial<Conf>, whileDown = (_index: number) => Promise.resolve()) => {
+      for (const index of indexes) {
+        await cluster.stop(index);
+        await whileDown(index);
+        await cluster.reconfigure(index, conf);
+        await cluster.ready();
+        await cluster.clock.run(1_000);
+      }
+      await cluster.clock.run(10_000);
+    };
+    await setAll(0, "old");
+    // Each node misses the latest values in one of the rounds, and a merge would spread its stale ones.
+    for (const stale of [0, indexes.at(-1)!]) {
+      let expected: ReturnType<typeof contents> = [];
+      await restartAll(optionsOf(MEMCACHED), async (index) => {
+        if (index !== stale) return;
+        await setAll(size, `after-${stale}`);
+        await cluster.clock.run(100);
+        expected = contents();
+      });
+      assertEquals(contents(), expected);
+      assertEquals(haveLogs(cluster), indexes.map(() => false));
+      for (const index of indexes) assertMatch(noticesAt(cluster, index), /replication=leaderless.* is unsafe/);
+    }
+    await setAll(0, "last");
+    await restartAll(optionsOf(MEMCACHED, "replication: ordered"));
+    assertEquals(haveLogs(cluster), indexes.map(() => true));
+    assertEquals(contents().flat().filter(Boolean), Array(3 * keys.length).fill("last"));
+  });
+}
+
+// ---- Access
+/** What a program on another machine gets for a request at the peer port. */
+async function askPeerPort(cluster: SimCluster): Promise<string> {
+  const client = new LineClient(await cluster.network.connect({ kind: "tcp", host: "10.0.0.1", port: 8101 }, 1000));
+  client.send(message(1, 3, "*2\r\n$3\r\nGET\r\n$4\r\ncard\r\n"));
+  await cluster.clock.run(1_000);
+  client.connection.close();
+  return client.lines.join("\n");
+}
+
+for (
+  const [name, conf, servesClients, servesPeers] of [
+    ["no credential", {}, false, false],
+    ["a password", { requirepass: "pw" }, false, false],
+    ["allow_c_peers", { allowLegacyPeers: true }, false, true],
+    ["insecure", { insecure: true }, true, true],
+  ] as const
+) {
+  Deno.test(`with ${name}, other machines get only what it opens`, async () => {
+    await using cluster = await SimCluster.start(racks(1), { conf: { insecure: false, ...conf }, seedsOf: () => [] });
+    await cluster.engine(0, "SET", "card", "private");
+    assertMatch(await cluster.call(0, "GET", "card"), servesClients ? /^private$/ : /^-(DENIED|NOAUTH)/);
+    assertEquals((await askPeerPort(cluster)).includes("private"), servesPeers);
+  });
+}
+
+Deno.test("a node without a credential uses no peer on another machine, and says why", async () => {
+  await using cluster = await SimCluster.start(racks(2));
+  await cluster.reconfigure(0, { insecure: false });
+  await cluster.clock.run(5_000);
+  assertEquals([0, 1].map((index) => nodeOf(cluster, index).peers.list()[0]!.up), [false, false]);
+  assertMatch(nodeOf(cluster, 0).peers.list()[0]!.pool.lastError!, /must authenticate: .*secret.*allow_c_peers/);
+});
