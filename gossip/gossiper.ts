@@ -102,6 +102,7 @@ export class Gossiper {
 
   /** Runs one round. Must be called every interval. */
   round(): void {
+    this.#lowerGeneration();
     const { address } = this.#options;
     const { membership } = this.#parts;
     assert(this.#addresses.size === this.#states.size, "the sorted addresses are the keys of the endpoint states");
@@ -254,9 +255,18 @@ export class Gossiper {
     const { address } = this.#options;
     const own = this.#states.get(address)!;
     if (generation <= own.generation || generation > this.#parts.clock.wall() + CLOCK_SKEW_MS_MAX) return false;
-    this.#states.set(address, { ...own, generation: generation + 1 });
-    this.#parts.membership.onOwnGeneration(generation + 1);
+    this.#setGeneration(generation + 1);
     return true;
+  }
+  /** A node takes its generation before it knows the cluster's time, and the others reject one that is far ahead. */
+  #lowerGeneration(): void {
+    const time = Math.floor(this.#parts.clock.wall());
+    if (this.#states.get(this.#options.address)!.generation > time + CLOCK_SKEW_MS_MAX) this.#setGeneration(time);
+  }
+  #setGeneration(generation: number): void {
+    const { address } = this.#options;
+    this.#states.set(address, { ...this.#states.get(address)!, generation });
+    this.#parts.membership.onOwnGeneration(generation);
   }
 
   /** Digests of this node, of suspects, of recently changed nodes, and of the next range of addresses. */

@@ -26,6 +26,7 @@ import type { Advice, KeyGroups } from "../contracts/key_groups.ts";
 import type { HomeChange, HomeOutcome, HomeRule } from "../contracts/homes.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
+import type { ClockStatus } from "../reports/clocks.ts";
 import type { RepairStatus, VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
 import type { CredentialSharing } from "../contracts/credential.ts";
 
@@ -109,6 +110,7 @@ export interface KeyPlan {
 }
 
 export interface AdminNode extends NodeView {
+  readonly time: { readonly status: ClockStatus };
   readonly settings: NodeView["settings"] & { readonly credentials?: CredentialSharing | undefined };
   readonly options: FixedOptions & {
     readonly poolName: string;

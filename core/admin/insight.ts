@@ -1,6 +1,7 @@
 /** The paths that describe the whole cluster or datacenter: `/status`, `/topology`, `/slowlog` and `/hotkeys`. */
 import { formatVersion } from "../contracts/cluster_version.ts";
 import type { TopologyBody } from "../reports/admin_bodies.ts";
+import { noticesOfClocks } from "../reports/clocks.ts";
 import type { Extent } from "../reports/insight.ts";
 import { slowEntryJson } from "../stats/slow_log.ts";
 import { describeTopology, ringOf } from "./cluster.ts";
@@ -12,7 +13,7 @@ import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
   const homes = new Set(node.homes.rules.flatMap(({ home }) => home ?? []));
-  const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node)];
+  const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node), ...noticesOfClocks(node.time.status)];
   return {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,

@@ -1,6 +1,7 @@
 /** The data size and the free capacity of the nodes: `/ring` for `dynomite ring plan`, and `/capacity`. */
 import type { CapacityBody, RingBody } from "../reports/admin_bodies.ts";
 import { daysLeft, findLimits } from "../contracts/capacity.ts";
+import { machineTime } from "../system/clock.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { findUsage } from "./capacity_metrics.ts";
@@ -49,9 +50,9 @@ export async function findCapacity({ topology, insight, verifier, clock, states 
       memory_limit_bytes: memory?.limitBytes || null,
       disk_bytes: disk?.usedBytes ?? null,
       disk_limit_bytes: disk?.limitBytes ?? null,
-      certificate_days: expiresAt === undefined ? null : daysLeft(expiresAt, clock.wall()),
+      certificate_days: expiresAt === undefined ? null : daysLeft(expiresAt, machineTime(clock)),
       ...cache && { cache },
-      problems: findLimits({ memory, disk, damage, expiresAt }, clock.wall()),
+      problems: findLimits({ memory, disk, damage, expiresAt }, machineTime(clock)),
     };
   });
 }

@@ -71,8 +71,8 @@ const logFields: readonly StatField[] = [
   ),
   gauge(
     "clock_offset",
-    "largest difference in msec between the clock of this node and that of another one",
-    (s) => s.logs?.clockOffsetMs ?? 0,
+    "largest difference in msec between the time of the cluster and the clock of a node",
+    (s) => s.node.time.status.offsetMsMax,
     "msec",
   ),
   logs.counter("divergentMerged", "# entries of a former primary that were merged", "divergent_merged"),

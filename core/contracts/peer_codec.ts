@@ -25,7 +25,7 @@ export const PeerMessage = {
   Log: 7,
   /** What a node reports about itself (node_report.ts). */
   Report: 8,
-  /** Slow logs, hot keys, monitored requests and events (node/insight/messages.ts). */
+  /** Slow logs, hot keys, monitored requests, events and the time (node/insight/messages.ts). */
   Insight: 9,
 } as const;
 export type PeerMessage = typeof PeerMessage[keyof typeof PeerMessage];

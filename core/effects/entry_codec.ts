@@ -67,7 +67,8 @@ export function positionOf(bytes: Uint8Array, offset: number): number {
   return readFixed(bytes, offset + POSITION);
 }
 export function timestampOf(bytes: Uint8Array, offset: number): number {
-  return readFixed(bytes, offset + TIMESTAMP);
+  // After 2059, release 0.7 wrote timestamps that aren't safe integers. Such an entry counts as the oldest.
+  return bytes[offset + ORIGIN - 1]! > LAST_BYTE_MAX ? 1 : readFixed(bytes, offset + TIMESTAMP);
 }
 export function originOf(bytes: Uint8Array, offset: number): number {
   return readFixed(bytes, offset + ORIGIN);
@@ -194,6 +195,7 @@ function checkEntry(bytes: Uint8Array, offset: number, end: number): number {
     throw new BinaryError("a malformed log entry");
   }
   for (let field = EPOCH; field < EFFECTS_LENGTH; field += FIXED_BYTES) {
+    if (field === TIMESTAMP) continue;
     if (bytes[offset + field + FIXED_BYTES - 1]! > LAST_BYTE_MAX) throw new BinaryError("a number above 2 ** 53 - 1");
   }
   const rest = checkEffects(bytes, offset + EFFECTS_LENGTH, next);

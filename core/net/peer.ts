@@ -262,6 +262,12 @@ export class Peer implements Replica {
       this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Insight, payload, out));
   }
 
+  /** Unlike `sendInsight`, this doesn't wait for the peer to connect back, which it may not do to a joining node. */
+  askTime(payload: Uint8Array): boolean {
+    return !this.#identity.legacy &&
+      this.#firstLink.sendNotice((out) => writeNotice(this.#codec, PeerMessage.Insight, payload, out));
+  }
+
   concerns(request: Request): boolean {
     return this.up && !this.#identity.legacy && this.#interest.concerns(request);
   }

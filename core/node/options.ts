@@ -2,7 +2,7 @@
 import type { DataOptions } from "../replication/membership/cluster_map_manager.ts";
 import type { PrivateCopies } from "../contracts/spanning.ts";
 import type { Capacity } from "../contracts/capacity.ts";
-import type { Clock, Tick } from "../system/clock.ts";
+import type { ClusterClock, Tick } from "../system/clock.ts";
 import type { Levels } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
 import type { DescriptorReserve } from "../system/descriptor_reserve.ts";
@@ -156,7 +156,7 @@ export interface NodeParts {
   readonly transport: Transport;
   /** The networks of `listen` and `listenTls`. Default: `transport`. */
   readonly clientNetworks?: { readonly plain: Transport; readonly tls: Transport | undefined };
-  readonly clock: Clock;
+  readonly clock: ClusterClock;
   readonly random: Random;
   readonly logger: Logger;
   /** Receives the lines of log_admin_commands, none of which may be suppressed. Default: `logger`. */

@@ -26,6 +26,8 @@ import type { AutoGrouping } from "./groups/auto_grouping.ts";
 import type { DatacenterView } from "./insight/datacenter_view.ts";
 import { linkOptionsOf, type NodeOptions, type NodeParts } from "./options.ts";
 import type { ClusterSettings } from "./settings/cluster_settings.ts";
+import { tellsTime } from "./time/members.ts";
+import type { Timekeeper } from "./time/timekeeper.ts";
 import type { Workers } from "./workers.ts";
 
 /** What these functions need of their node. */
@@ -45,6 +47,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly ports: { readonly serving: boolean };
   readonly datacenterView: DatacenterView;
   readonly eventLog: EventLog;
+  readonly time: Pick<Timekeeper, "onConnected" | "hasAnswered">;
   readonly keyChanges: { update(): void };
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
   readonly autoRepair: {
@@ -78,6 +81,7 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       onRejected: (rejection) => onRejected(node, peer, rejection),
       onConnected() {
         node.settings.options?.usePeers();
+        node.time.onConnected(peer.name);
         node.settings.users.compare(peer);
         node.eventLog.onConnected(peer);
         parts.onPeerConnected?.(peer.name);
@@ -253,13 +257,17 @@ function lackOf({ logs, parts: { protocol } }: PeersNode): string {
 }
 
 /**
- * Settles when the other nodes that are up have connected to this one, or after `limitMs`: before that, it misses
- * writes. Throws if they have a different hash or worker layout, or run a release that is too old.
+ * Settles when the other nodes that are up have connected to this one and told it the time, or after `limitMs`:
+ * before that, it misses writes. Throws if they have a different hash or worker layout, or run a release that is too
+ * old.
  */
 export async function awaitPeers(node: PeersNode, limitMs: number): Promise<void> {
   const { clock } = node;
   const deadline = clock.now() + limitMs;
-  const isMissing = (peer: Peer) => peer.up && !peer.legacy && peer.report === undefined;
+  const isMissing = (peer: Peer) => {
+    if (!peer.up || peer.legacy) return false;
+    return peer.report === undefined || (clock.isUnconfirmed && tellsTime(peer) && !node.time.hasAnswered(peer.name));
+  };
   while (node.peers.list().some(isMissing) && clock.now() < deadline) {
     await sleep(CHECK_MS, clock);
   }

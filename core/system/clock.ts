@@ -8,8 +8,12 @@ import { TimeBudget } from "./time_budget.ts";
 export interface Clock {
   /** Monotonic milliseconds, with fractions, from an arbitrary start. */
   now(): number;
-  /** Milliseconds since 1970. Can jump. */
+  /** Milliseconds since 1970. Can jump. Within a node, this is the cluster's time (`ClusterClock`). */
   wall(): number;
+  /** The machine's own wall clock, if `wall` is another. */
+  machineWall?(): number;
+  /** True while `wall` rests on too few clocks. Expired keys are then hidden, but not deleted in the background. */
+  readonly isUnconfirmed?: boolean;
   /** Calls `task` once after `delayMs`. Returns a function that cancels it. */
   after(delayMs: number, task: () => void): () => void;
   /** Calls `task` every `periodMs`. Returns a function that cancels it. */
@@ -48,6 +52,69 @@ export class SystemClock implements Clock {
   }
 }
 
+/** Wall clocks count whole ms, so a smaller difference from the machine's clock is only rounding. */
+const ROUNDING_MS = 2;
+
+/**
+ * The clock that all parts of a node use. Its `wall` is the cluster's time: the machine's monotonic clock plus a base,
+ * which node/time/timekeeper.ts adjusts. So a jump of the machine's wall clock changes nothing.
+ */
+export class ClusterClock implements Clock {
+  isUnconfirmed = true;
+  readonly #machine: Clock;
+  /** The time minus the monotonic clock; undefined while the time is the machine's. */
+  #base: number | undefined;
+  /** The last result of `wall`, and the machine's time then. The monotonic clock is read only once per ms. */
+  #time = 0;
+  #readAt = NaN;
+
+  constructor(machine: Clock) {
+    this.#machine = machine;
+  }
+
+  get base(): number {
+    return this.#base ?? this.#machine.wall() - this.#machine.now();
+  }
+  /** Makes the time that of the machine, with all its jumps. */
+  followMachine(): void {
+    this.#base = undefined;
+  }
+  /** Makes a small correction. The time stands still for a moment instead of going back. */
+  slewTo(base: number): void {
+    if (this.#base === undefined) this.#time = 0;
+    [this.#base, this.#readAt] = [base, NaN];
+  }
+  jumpTo(base: number): void {
+    this.slewTo(base);
+    this.#time = 0;
+  }
+
+  wall(): number {
+    const machineTime = this.#machine.wall();
+    if (this.#base === undefined) return machineTime;
+    if (machineTime === this.#readAt) return this.#time;
+    this.#readAt = machineTime;
+    const time = this.#machine.now() + this.#base;
+    const isMachineRight = Math.abs(time - machineTime) < ROUNDING_MS;
+    return this.#time = Math.max(this.#time, isMachineRight ? machineTime : Math.floor(time));
+  }
+  machineWall(): number {
+    return this.#machine.wall();
+  }
+  now(): number {
+    return this.#machine.now();
+  }
+  cpuMs(): number {
+    return this.#machine.cpuMs?.() ?? 0;
+  }
+  after(delayMs: number, task: () => void): () => void {
+    return this.#machine.after(delayMs, task);
+  }
+  every(periodMs: number, task: () => void): () => void {
+    return this.#machine.every(periodMs, task);
+  }
+}
+
 /** A clock whose timers all end with `close`. Code that sleeps on it then never continues. */
 export class ScopedClock implements Clock {
   readonly #clock: Clock;
@@ -81,6 +148,11 @@ export class ScopedClock implements Clock {
     if (this.#cancels?.add(cancel) === undefined) cancel();
     return () => void (this.#cancels?.delete(cancel) && cancel());
   }
+}
+
+/** The time by which this machine checks certificates. Unlike the cluster's time, it counts a suspend at once. */
+export function machineTime(clock: Pick<Clock, "wall" | "machineWall">): number {
+  return clock.machineWall?.() ?? clock.wall();
 }
 
 /** Resolves after `ms`. Code that can run in the simulator passes its clock. */

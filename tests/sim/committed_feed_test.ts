@@ -235,3 +235,14 @@ Deno.test("a leaderless cluster refuses a continuous backup", async () => {
   const [, refusal] = await (await cluster.connect(0)).pipeline([["REPLCONF", "frames", 1], ["PSYNC", "?", 0]]);
   assertMatch(refusal!.text, /^ERR this cluster has no continuous backup, because .*replication: ordered/);
 });
+
+Deno.test("a feed has no gap when a node's clock is set back, or was ahead", async () => {
+  await using cluster = await start(racks(3));
+  for (const ms of [0, -3_600_000, 3_600_000, 0]) {
+    cluster.clockOffsets[0] = ms;
+    await cluster.clock.run(1_000);
+    await write(cluster, "x");
+    await assertFollows(cluster);
+  }
+  assertEquals(cluster.follower.gaps, []);
+});

@@ -147,15 +147,17 @@ for (let seed = 1; seed <= 4; seed++) {
 Deno.test("a key that expires in the middle of a slow tick is deleted in the other datacenter too", async () => {
   await using cluster = await SimCluster.start(datacenters(2), { conf: { replication: "ordered" } });
   await cluster.clock.run(3000);
+  const { clock } = cluster.nodes[0]!.running.node;
+  const wall = clock.wall.bind(clock);
   let offset = 0;
   // Time passes while the node works.
-  Object.defineProperty(cluster.clockOffsets, 0, { get: () => offset++, configurable: true });
+  clock.wall = () => wall() + offset++;
   const keys = Array.from({ length: 20 }, (_, i) => `balance${i}`);
   for (const [i, key] of keys.entries()) {
     await cluster.call(0, "SET", key, 100_000, "PX", 20 + i);
     while (await cluster.call(0, "DECRBY", key, 10) !== "-10");
   }
-  Object.defineProperty(cluster.clockOffsets, 0, { value: offset });
+  clock.wall = () => wall() + offset;
   await cluster.clock.run(offset + 10_000);
   for (const key of keys) await assertAll(cluster, ["GET", key], "-10");
 });

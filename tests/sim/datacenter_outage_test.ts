@@ -14,8 +14,6 @@ async function start(options: SimClusterOptions = {}): Promise<SimCluster> {
     ...options,
   });
   await cluster.ready(10_000);
-  // The timestamps of entries begin in 2025.
-  cluster.clock.jumpWall(Date.UTC(2026) - cluster.clock.wall());
   await cluster.clock.run(2000);
   cluster.logger.lines.length = 0;
   return cluster;

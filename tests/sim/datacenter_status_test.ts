@@ -14,7 +14,6 @@ async function start(locations = ONE_EACH, options: SimClusterOptions = {}): Pro
   const conf = { replication: "ordered", ...options.conf } as const;
   const cluster = await SimCluster.start(locations, { ...defaults, ...options, conf });
   await cluster.ready();
-  cluster.clock.jumpWall(Date.UTC(2026) - cluster.clock.wall());
   await cluster.clock.run(6000);
   cluster.logger.lines.length = 0;
   return cluster;

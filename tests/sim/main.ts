@@ -3,6 +3,7 @@ import { simulateSessions } from "../support/oracle/simulation.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 import { runSplitHistory } from "../support/split_history.ts";
 import { commandLineOf, integer, runSeeds } from "./command_line.ts";
+import { clocks } from "./clocks/main.ts";
 import { datacenters } from "./datacenters/main.ts";
 import { simulateCache } from "./eviction/simulate.ts";
 import { homes } from "./homes/main.ts";
@@ -59,6 +60,7 @@ const named = new Map(
     eviction,
     datacenters,
     homes,
+    clocks,
   }),
 );
 

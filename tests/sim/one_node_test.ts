@@ -10,7 +10,7 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 import { DescriptorReserve } from "../../core/system/descriptor_reserve.ts";
 import { Node } from "../../core/node/node.ts";
 import { Backpressure } from "../../core/net/backpressure.ts";
-import { Tick } from "../../core/system/clock.ts";
+import { ClusterClock, Tick } from "../../core/system/clock.ts";
 import { defaultOutputLimits } from "../../core/pipeline/output_limits.ts";
 import { datastoreLinks, TcpDataStore } from "../../core/storage/tcp_datastore.ts";
 import { SeededRandom } from "../../core/system/random.ts";
@@ -52,7 +52,7 @@ async function start({ seed, memoryBytes, pendingMax, ...setUp }: SetUp) {
   const descriptors = new DescriptorReserve(network, clock, logger);
   const parts = {
     transport: network,
-    clock,
+    clock: new ClusterClock(clock),
     random: new SeededRandom(seed + 2),
     tick,
     backpressure,

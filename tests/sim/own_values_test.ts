@@ -60,7 +60,8 @@ Deno.test("such a read has keys expire by the clock of the primary", async () =>
   const [started, follower] = await start(3);
   await using cluster = started;
   assertEquals(await cluster.call((follower + 1) % 3, "SET", "k", valueOf("a"), "PX", 300), "OK");
-  cluster.clockOffsets[follower] = 400;
+  const { clock } = cluster.nodes[follower]!.running.node.parts;
+  clock.slewTo(clock.base + 400);
   assertEquals((await cluster.call(follower, "GET", "k")).length, BYTES);
   await cluster.clock.run(300);
   assertEquals(await cluster.call(follower, "GET", "k"), "nil");

@@ -9,8 +9,6 @@ const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consiste
 
 async function start(conf = {}, locations = racks(3)): Promise<SimCluster> {
   const cluster = await SimCluster.start(locations, { seed: 3, delayMs: 1, conf: { replication: "ordered", ...conf } });
-  // The timestamps of entries begin in 2025.
-  cluster.clock.jumpWall(Date.UTC(2026) - cluster.clock.wall());
   return cluster;
 }
 /** The replica set as a node reports it, with `host` in place of node indexes. */

@@ -54,6 +54,7 @@ import referenceBenchmarks from "../../docs/reference/benchmarks.md" with { type
 import internalsArchitecture from "../../docs/internals/architecture.md" with { type: "text" };
 import internalsMessages from "../../docs/internals/messages.md" with { type: "text" };
 import internalsEviction from "../../docs/internals/eviction.md" with { type: "text" };
+import internalsTime from "../../docs/internals/time.md" with { type: "text" };
 import internalsFeed from "../../docs/internals/feed.md" with { type: "text" };
 import internalsHealth from "../../docs/internals/health.md" with { type: "text" };
 import internalsStalls from "../../docs/internals/stalls.md" with { type: "text" };
@@ -130,6 +131,7 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/architecture.md": internalsArchitecture,
   "docs/internals/eviction.md": internalsEviction,
   "docs/internals/feed.md": internalsFeed,
+  "docs/internals/time.md": internalsTime,
   "docs/internals/health.md": internalsHealth,
   "docs/internals/messages.md": internalsMessages,
   "docs/internals/stalls.md": internalsStalls,

@@ -130,8 +130,8 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "The clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} from that of another node"
-          description: Keys and locks can expire at the wrong time. The log names the other node. Synchronize the clocks.
+          summary: "{{ $labels.instance }} sees a clock that is {{ $value | humanizeDuration }} from the cluster's time"
+          description: dynomite status names the machine. If most clocks go wrong, keys expire at the wrong time. Synchronize the clocks.
       - alert: DynomiteUnavailable
         expr: dynomite_requests_failing > 0
         for: 1m

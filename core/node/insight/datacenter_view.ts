@@ -6,6 +6,7 @@ import { type HotKeys, mergeHotKeys } from "../../stats/hot_keys.ts";
 import type { SlowEntry } from "../../stats/slow_log.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { EventLog } from "../event_log.ts";
+import type { Timekeeper } from "../time/timekeeper.ts";
 import { type Answer, type Question, readMessage, type Respond, writeMessage } from "./messages.ts";
 import { type MonitoredNode, RemoteMonitors } from "./remote_monitors.ts";
 import { SlowCommands, type TimedNode } from "./slow_commands.ts";
@@ -20,6 +21,7 @@ interface ViewingNode extends MonitoredNode, TimedNode {
   readonly parts: { readonly protocol: Protocol };
   readonly metrics: TimedNode["metrics"] & { readonly hotKeys: HotKeys };
   readonly eventLog: EventLog;
+  readonly time: Pick<Timekeeper, "answer" | "receive">;
 }
 
 export class DatacenterView implements DatacenterInsight {
@@ -87,6 +89,7 @@ export class DatacenterView implements DatacenterInsight {
     const message = readMessage(bytes, start, end);
     if (message?.type === "slow replies") this.slowCommands?.receive(message.replies);
     else if (message?.type === "events") this.#node.eventLog.receive(message.events);
+    else if (message?.type === "time?") send(writeMessage(this.#node.time.answer(message)));
     else if (message?.type === "question") {
       const respond: Respond = (response) => send(writeMessage(response));
       void this.#answer(message.question, respond).then((answer) =>
@@ -108,6 +111,7 @@ export class DatacenterView implements DatacenterInsight {
     const { gate, workers } = this.#node;
     const message = readMessage(bytes, start, end);
     if (message?.type === "answer") this.#surveys.onAnswer(message.id, message.answer);
+    else if (message?.type === "time") this.#node.time.receive(peer, message);
     else if (message?.type === "lines") gate.show(encodeLatin1(message.lines), workers?.has(peer) !== true);
   }
 }

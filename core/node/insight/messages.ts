@@ -2,11 +2,26 @@
  * The JSON payloads of `PeerMessage.Insight`. A node sends questions and news over its link to a peer, and the peer
  * responds on that connection. Messages that a node doesn't understand are ignored.
  */
-import { array, boolean, type GenericSchema, literal, number, object, optional, parse, string, variant } from "valibot";
+import {
+  array,
+  boolean,
+  type GenericSchema,
+  literal,
+  maxValue,
+  minValue,
+  number,
+  object,
+  optional,
+  parse,
+  pipe,
+  string,
+  variant,
+} from "valibot";
 import { decode, encode } from "../../lib/bytes.ts";
 import type { ClusterEvent } from "../../reports/admin_bodies.ts";
 import type { HotKeysJson } from "../../stats/hot_keys.ts";
 import type { SlowEntry } from "../../stats/slow_log.ts";
+import type { TimeAnswer, TimeQuestion } from "../time/timekeeper.ts";
 
 /** A request whose reply was slow, as its client's node describes it. */
 export interface SlowReply {
@@ -38,6 +53,8 @@ export interface Answer {
 }
 
 export type Message =
+  | TimeQuestion
+  | TimeAnswer
   | { readonly type: "question"; readonly id: number; readonly question: Question }
   | { readonly type: "answer"; readonly id: number; readonly answer: Answer }
   | { readonly type: "slow replies"; readonly replies: readonly SlowReply[] }
@@ -69,7 +86,11 @@ const answer = object({
 });
 const slowReply = object({ ...timed, signatures: array(string()), ageMs: number() });
 const event = object({ id: string(), time: number(), type: string(), node: string(), text: string() });
+/** The range of `Date`. */
+const time = pipe(number(), minValue(-8.64e15), maxValue(8.64e15));
 const message: GenericSchema<Message> = variant("type", [
+  object({ type: literal("time?"), askedAt: number(), time: optional(time) }),
+  object({ type: literal("time"), askedAt: number(), time: optional(time), clock: time }),
   object({ type: literal("question"), id: number(), question }),
   object({ type: literal("answer"), id: number(), answer }),
   object({ type: literal("slow replies"), replies: array(slowReply) }),

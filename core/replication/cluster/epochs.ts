@@ -12,13 +12,15 @@ export const REPLICAS_MAX = 4096;
 export const RACKS_MAX = 64;
 /** The datacenter whose name sorts first. Its values win if nothing else tells which are right. */
 export const FIRST_DATACENTER = 0;
+/** Epochs must stay below 2 ** 53. From this time on, they only count the elections. */
+const TIME_MAX = 2 ** 41 - 2 ** 32;
 
 /**
  * Returns the epoch for a new election, which is higher than the `promised` epoch. `time` is the wall-clock time in ms,
  * and `replica` is the candidate's number.
  */
 export function nextEpoch(promised: number, time: number, replica: number): number {
-  return Math.max(Math.floor(promised / REPLICAS_MAX) + 1, time) * REPLICAS_MAX + replica;
+  return Math.max(Math.floor(promised / REPLICAS_MAX) + 1, Math.min(time, TIME_MAX)) * REPLICAS_MAX + replica;
 }
 
 /** The number of the datacenter that an epoch belongs to. */

@@ -7,6 +7,10 @@ import type { Clock } from "../../system/clock.ts";
 /** 2025-01-01 UTC. Times since then fit 40 bits until 2059. */
 const START = Date.UTC(2025, 0, 1);
 export const TIMESTAMPS_PER_MS = 2 ** 13;
+/** Timestamps must stay below 2 ** 53. From this time on, they only count the entries. */
+const TIME_MAX = 2 ** 40 - 2 ** 32;
+/** A timestamp that is further ahead than a minute is from a wrong clock. */
+const AHEAD_MAX = 60_000 * TIMESTAMPS_PER_MS;
 
 /** The time of a timestamp, ms since 1970. */
 export function wallTimeOf(timestamp: number): number {
@@ -31,14 +35,24 @@ export class HybridClock {
   /** The time at the last `refresh`. It is cached because reading the clock takes as long as writing an entry. */
   #now = 0;
   readonly #clock: Pick<Clock, "wall">;
+  readonly #isShared: () => boolean;
 
-  constructor(clock: Pick<Clock, "wall">) {
+  /**
+   * The clock forgets a timestamp from a wrong clock, unless `isShared` returns true: between datacenters, only the
+   * timestamps tell that one write has followed another.
+   */
+  constructor(clock: Pick<Clock, "wall">, isShared: () => boolean = () => false) {
     this.#clock = clock;
+    this.#isShared = isShared;
     this.refresh();
   }
   /** Reads the clock. To be called for each event. */
   refresh(): void {
-    this.#now = this.wall * TIMESTAMPS_PER_MS;
+    this.#now = Math.min(this.wall, TIME_MAX) * TIMESTAMPS_PER_MS;
+    if (this.#isWrong(this.#last)) this.#last = this.#now;
+  }
+  #isWrong(timestamp: number): boolean {
+    return timestamp > this.#now + AHEAD_MAX && this.#now < TIME_MAX * TIMESTAMPS_PER_MS && !this.#isShared();
   }
   /** Milliseconds since 2025. */
   get wall(): number {
@@ -52,7 +66,7 @@ export class HybridClock {
     return this.wall - timestamp / TIMESTAMPS_PER_MS;
   }
   observe(timestamp: number): void {
-    if (timestamp > this.#last) this.#last = timestamp;
+    if (timestamp > this.#last && !this.#isWrong(timestamp)) this.#last = timestamp;
   }
 }
 

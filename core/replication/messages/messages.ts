@@ -89,7 +89,7 @@ export interface MemoryStatus {
   readonly overflowBytes: number;
 }
 
-/** A clock sample in a heartbeat, from which nodes estimate their clock skew. */
+/** Only 0.7 reads it, to keep a node whose clock is far from the others from being the primary. */
 export interface ClockReading {
   /** The time of the sender, as `HybridClock.wall`. */
   readonly wall: number;

@@ -76,7 +76,6 @@ export class LogReplica implements SharedReplica {
   readonly sources: RequestSources;
   messages: ReplicaMessages | undefined;
   round = 0;
-  hasWrongClock = false;
   /** When its datastore last refused a write because its memory or disk is full. */
   #refusedAt = -Infinity;
   /** The value of `isUnfit` that was last sent to a peer. */
@@ -218,14 +217,8 @@ export class LogReplica implements SharedReplica {
     this.#refusedAt = this.node.now;
     if (!this.#wasReportedUnfit) this.votesChanged();
   }
-  /** Call when the clock skew between this node and a peer crosses the limit, in either direction. */
-  checkClock(): void {
-    const near = this.peers.filter((peer) => !this.node.clocks.isFar(peer)).length;
-    this.hasWrongClock = near + 1 < this.majority;
-    if (this.#wasReportedUnfit !== this.isUnfit) this.votesChanged();
-  }
   get isUnfit(): boolean {
-    return this.node.health.isUnhealthy || this.hasWrongClock || this.room.isFull ||
+    return this.node.health.isUnhealthy || this.room.isFull || this.election.wasStuck ||
       this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
   leaveEpoch(): void {
@@ -261,6 +254,7 @@ export class LogReplica implements SharedReplica {
       this.primary.tick();
       for (const peer of this.primary.blocked.nodes) if (this.node.isDown(peer)) this.primary.lost(peer);
       this.primary.sendReadyReplies();
+      if (this.primary.isStuck) return this.election.abstain();
       if (this.primary.mustResign) return this.election.resign();
       if (this.primary.updatePreferredPrimary() || this.primary.needsElection) this.election.start();
       this.datacenters.tick();

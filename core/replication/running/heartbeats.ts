@@ -40,10 +40,6 @@ export class Heartbeats {
     this.#server = new ServerMeter(options.clock, options.datastore);
   }
 
-  /** The largest difference between this node's clock and that of a node that is up, ms. */
-  get clockOffsetMs(): number {
-    return this.#node.clocks.maxOffset(this.#allPeers.filter((peer) => !this.#node.isDown(peer)));
-  }
   get #allPeers(): number[] {
     return [...this.#node.peers, ...this.#node.remotePeers];
   }
@@ -86,10 +82,10 @@ export class Heartbeats {
     for (const peer of this.#node.remotePeers) this.send(peer, isUrgent);
   }
   send(peer: number, isUrgent: boolean): void {
-    const { now, peers, clocks, timestamps, health, links, isDatastoreDown } = this.#node;
+    const { now, peers, timestamps, health, links, isDatastoreDown } = this.#node;
     const pace = this.#node.pace.next(peer, peers.length, now, isUrgent);
     if (pace === undefined) return;
-    const clock = clocks.readingFor(peer, timestamps.wall);
+    const clock = { wall: timestamps.wall, receiverAheadMs: 0 };
     const echo = health.contacts.echoFor(peer, now);
     links.sendHeartbeat(peer, { type: "heartbeat", isDatastoreDown, clock, pace, echo, report: health.report });
   }

@@ -96,11 +96,10 @@ export class PeerInput {
   }
   onHeartbeat(peer: number, heartbeat: Heartbeat): void {
     if (this.#loop.isStopped) return;
-    const { clock, pace } = heartbeat;
+    const { pace } = heartbeat;
     this.#heard(peer);
     this.#node.transfers.onMessage(peer);
     if (this.#node.pace.receive(peer, pace, this.#node.now)) this.#heartbeats.send(peer, true);
-    this.#node.clocks.receive(peer, clock, this.#node.timestamps.wall);
     const wasDown = this.#node.isDown(peer);
     this.#node.health.onHeartbeat(peer, heartbeat);
     if (!wasDown && heartbeat.isDatastoreDown) this.#lost(peer);

@@ -24,7 +24,7 @@ export class Expiry {
   hidden = 0;
   /** Expired keys are removed even if no command looks them up. */
   isSweeping = true;
-  /** During CLIENT PAUSE the data stays as it is: there is no sweep, and reads only hide what has expired. */
+  /** During CLIENT PAUSE the data stays as it is. */
   isPaused = false;
   /** Called with each key that a lookup has removed. `key` is borrowed. */
   onRemoved: ((database: number, key: Uint8Array, isEvicted?: boolean) => void) | undefined;
@@ -49,18 +49,38 @@ export class Expiry {
   readonly #clock: Clock;
   /** The time at which the clock is frozen; undefined while it runs. */
   #stoppedAt: number | undefined;
+  /** While a command runs: its time, or 0 until it asks for that. */
+  #commandTime: number | undefined;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
+  /** True while reads only hide what has expired, and there is no sweep. */
+  get isHeld(): boolean {
+    return this.isPaused || this.#clock.isUnconfirmed === true;
+  }
   /** The current Unix time in ms for expiry checks. In mode `Ignore` it is 0, so that nothing expires. */
   wall(): number {
-    return this.mode === ExpiryMode.Ignore ? 0 : this.#stoppedAt ?? this.#clock.wall();
+    return this.mode === ExpiryMode.Ignore ? 0 : this.#time;
   }
   /** True if `expiresAt` has passed, even in mode `Ignore`. 0 means no expiry. */
   hasPassed(expiresAt: number): boolean {
-    return expiresAt !== 0 && expiresAt <= (this.#stoppedAt ?? this.#clock.wall());
+    return expiresAt !== 0 && expiresAt <= this.#time;
+  }
+  get #time(): number {
+    if (this.#stoppedAt !== undefined) return this.#stoppedAt;
+    return this.#commandTime === undefined ? this.#clock.wall() : this.#commandTime ||= this.#clock.wall();
+  }
+  /** Runs a command that sees one time for all its keys. Unlike `stopDuring`, it reads the clock only if it is needed. */
+  runCommand<T>(handler: (call: T) => void, call: T): void {
+    if (this.#commandTime !== undefined) return handler(call);
+    this.#commandTime = 0;
+    try {
+      handler(call);
+    } finally {
+      this.#commandTime = undefined;
+    }
   }
   /** Stops the clock at this time. Undefined lets it run again. */
   stopAt(wallMs: number | undefined): void {
@@ -69,7 +89,7 @@ export class Expiry {
   /** No key expires while `run` runs. */
   stopDuring<T>(run: () => T): T {
     const before = this.#stoppedAt;
-    this.#stoppedAt ??= this.#clock.wall();
+    this.#stoppedAt = this.#time;
     try {
       return run();
     } finally {

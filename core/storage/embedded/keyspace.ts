@@ -216,7 +216,7 @@ export class Keyspace {
 
   #hidesExpired(id: number): boolean {
     const { expiry, usage } = this.#parts;
-    const hides = expiry.mode === ExpiryMode.Hide || (usage.isReading && (expiry.isPaused || this.isAway(id)));
+    const hides = expiry.mode === ExpiryMode.Hide || (usage.isReading && (expiry.isHeld || this.isAway(id)));
     if (hides) expiry.hidden++;
     return hides;
   }

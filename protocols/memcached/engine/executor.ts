@@ -65,7 +65,7 @@ export class MemcachedExecutor implements Executor {
     const limited = this.#call.limited = out instanceof ReplyWriter ? out : undefined;
     limited?.beginCommand(usage.isReading);
     try {
-      handler(this.#call);
+      this.#engine.expiry.runCommand(handler, this.#call);
     } catch (error) {
       if (!(error instanceof ReplyTooLarge)) throw error;
       out.length = start;

@@ -8,6 +8,7 @@ const HELP = `
   --store KIND     use only this datastore: ${stores.join(", ")}
   --fault KIND     inject only this fault; several with commas, or "all": ${faults.join(", ")}
   --datacenters N  2 or 3
+  --clocks         the clocks of a minority of nodes or datacenters also jump
   --names          in place of the random faults, compare two runs whose datacenters have swapped their names
 
 Checks:
@@ -15,13 +16,14 @@ ${Object.entries(requirements).map(([kind, text]) => `  ${kind.padEnd(18)}${text
 
 export const datacenters = commandLineOf({
   help: HELP,
-  flags: ["names"],
+  flags: ["names", "clocks"],
   options: ["store", "fault", "datacenters"],
   main(args, seeds) {
     const store = select("store", args.store, stores)?.[0] ?? (args.names ? "embedded" : undefined);
     const count = select("datacenters", args.datacenters, ["2", "3"])?.[0];
     const chosen = select("fault", args.fault, faults);
     const fixed = {
+      hasWrongClocks: args.clocks,
       ...store && { store },
       ...chosen && { faults: chosen },
       ...count && { datacenters: integer("datacenters", count) as Plan["datacenters"] },

@@ -12,6 +12,7 @@ export interface Plan {
   readonly store: typeof stores[number];
   readonly faults: readonly Fault[];
   readonly writes: number;
+  readonly hasWrongClocks?: boolean;
   /** Names the datacenters in the opposite order. */
   readonly isMirrored?: boolean;
 }

@@ -3,6 +3,7 @@
  * each key must have the right value, and not only the same one everywhere (key.ts).
  */
 import { SeededRandom } from "../../../core/system/random.ts";
+import { jumpClocks } from "../../support/wrong_clocks.ts";
 import type { Key, Report, Requirement } from "./key.ts";
 import type { Plan } from "./plan.ts";
 import { familyNames, MemcachedRegister, OverwrittenKey, RedisRegister } from "./registers.ts";
@@ -51,7 +52,8 @@ function mergedKeysOf(world: Datacenters): Key[] {
 }
 
 async function strike(world: Datacenters, random: SeededRandom): Promise<void> {
-  const { faults, datacenters } = world.plan;
+  const { faults, datacenters, hasWrongClocks } = world.plan;
+  if (hasWrongClocks) await jumpClocks(world.cluster, random);
   const datacenter = random.below(datacenters);
   const fault = [...faults, "heal"][random.below(faults.length + 1)];
   if (fault === "cut") world.isolate(datacenter);

@@ -167,7 +167,7 @@ export const bugs: readonly LogBug[] = [
     description: "epoch numbers start from 1, not from the clock",
     script: "datacenter-restarts-empty",
     check: "replicas-differ",
-    edits: [["cluster/epochs.ts", "+ 1, time)", "+ 1, 0)"]],
+    edits: [["cluster/epochs.ts", "Math.min(time, TIME_MAX)", "0"]],
     settings: { level: Consistency.One, storage: "memory", faults: "all" },
   },
   {
@@ -258,7 +258,7 @@ export const bugs: readonly LogBug[] = [
     description: "a read lease only follows the monotonic clock",
     script: "lease-holder-is-suspended",
     check: "stale-read",
-    edits: [["replica/primary/read_lease.ts", " && clock.wall() < this.#end.wall", ""]],
+    edits: [["replica/primary/read_lease.ts", " && machineTime(clock) < this.#end.wall", ""]],
     settings: leases,
   },
   {

@@ -107,7 +107,7 @@ export class Cluster {
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
     const { hasReadLeases = false, copiesWithoutTimes = false } = settings;
-    const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1, wallDrifts: settings.datacenters === 1 };
+    const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1 };
     network.start(id, () => {
       const node = new SimNode({
         ...options,

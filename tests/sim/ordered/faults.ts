@@ -65,7 +65,7 @@ export class Faults {
   get keepsAvailable(): boolean {
     const { isQuorum, settings: { faults, isStorm, racks, datacenters, hasLargeValues, hasReadLeases } } =
       this.#cluster;
-    // A clock that has drifted too far is a second fault: its primary serves nothing while another replica is fit.
+    // With leases, nodes also pause, which is a second fault.
     if (hasReadLeases) return false;
     return datacenters === 1 && faults === "datastores" && !isStorm && !hasLargeValues && (!isQuorum || racks > 2);
   }

@@ -8,11 +8,9 @@ export const DRIFT_MAX = 0.12;
 export interface ClockOptions {
   /** Relative to the real time. */
   readonly rate: number;
-  /** False keeps the wall clock right, for checks that need to know which datacenter wrote last. */
-  readonly wallDrifts: boolean;
 }
 
-export class NodeClock implements Pick<Clock, "now" | "wall" | "after"> {
+export class NodeClock implements Pick<Clock, "now" | "wall" | "machineWall" | "after"> {
   readonly #network: Pick<Network<unknown>, "now" | "after">;
   readonly #id: number;
   readonly #options: ClockOptions;
@@ -29,10 +27,12 @@ export class NodeClock implements Pick<Clock, "now" | "wall" | "after"> {
     this.#readAt = this.#network.now;
     return (this.#readAt - this.#suspendedMs) * this.#options.rate;
   }
+  /** The cluster's time, on which the nodes agree within 20 ms. */
   wall(): number {
-    const { rate, wallDrifts } = this.#options;
-    // Clocks differ by up to 20 ms from the start.
-    return Date.UTC(2026, 0, 1) + this.#network.now * (wallDrifts ? rate : 1) + (this.#id * 7) % 20;
+    return Date.UTC(2026, 0, 1) + this.#network.now + (this.#id * 7) % 20;
+  }
+  machineWall(): number {
+    return Date.UTC(2026, 0, 1) + this.#network.now * this.#options.rate;
   }
   after = (ms: number, run: () => void): () => void => {
     let isCancelled = false;

@@ -58,8 +58,6 @@ export interface SharedReplica {
   round: number;
   /** True if the log reaches back far enough to deduplicate retries. */
   readonly remembersRequests: boolean;
-  /** True if this node's clock is too far from the clocks of a majority of the replicas (clock_offsets.ts). */
-  readonly hasWrongClock: boolean;
   /**
    * True if this replica should not be the primary: its node is unhealthy, its clock is skewed or its datastore is
    * full.

@@ -107,7 +107,7 @@ export class LogReports {
 
   /** Builds the status of all shards. `ids` has the log ids, indexed by `ReplicaSet.id`. */
   report(
-    { table, heartbeats, node: { self, counters, health } }: RunningLogs,
+    { table, node: { self, counters, health } }: RunningLogs,
     ids: readonly number[],
     { nodes, groups }: Topology,
     numberOf: (node: TopologyNode) => number,
@@ -124,7 +124,6 @@ export class LogReports {
       entryBytes: sum(replicas.map(({ log }) => log.bytes)),
       keyNames: sum(replicas.map(({ log }) => log.nameCount)),
       openTransactions: sum(replicas.map(({ primary }) => primary.transactions.count)),
-      clockOffsetMs: heartbeats.clockOffsetMs,
       lagEntries: Math.max(0, ...lags.map(({ entries }) => entries)),
       lagMs: Math.max(0, ...lags.map(({ ms }) => ms)),
       datacenterLagMs: Math.max(
@@ -217,13 +216,4 @@ export function reportDiscarded(ids: readonly EntryId[], logger: Logger): void {
     count: ids.length,
     ids: ids.length > IDS_SHOWN ? `${shown} and ${ids.length - IDS_SHOWN} more` : shown,
   });
-}
-
-export function reportClock(peer: string, offsetMs: number, isFar: boolean, logger: Logger): void {
-  if (!isFar) return logger.notice("the clock of {peer} agrees with that of this node again", { peer });
-  logger.warn(
-    "the clock of {peer} is {seconds} s {side} that of this node, so keys can expire at the wrong time; " +
-      "synchronize the clocks. A replica whose clock is far from the majority's won't be the primary",
-    { peer, seconds: (Math.abs(offsetMs) / 1000).toFixed(1), side: offsetMs > 0 ? "ahead of" : "behind" },
-  );
 }

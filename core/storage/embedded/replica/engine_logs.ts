@@ -130,7 +130,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   findExpired(limit: number): readonly KeyName[] {
     const found: KeyName[] = [];
     const { datasets, expiry } = this.#parts.engine;
-    if (!expiry.isSweeping) return found;
+    if (!expiry.isSweeping || expiry.isHeld) return found;
     for (const { removal, number: database } of datasets) {
       for (const key of removal.expiredKeys(limit - found.length)) found.push({ database, key: decodeLatin1(key) });
     }

@@ -1,7 +1,7 @@
 import { assertEquals } from "@std/assert";
 import { type Effect, EffectKind } from "../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../core/effects/effect_list.ts";
-import { isPlainOverwrite, writeEntry } from "../../../../core/effects/entry_codec.ts";
+import { checkEntries, isPlainOverwrite, timestampOf, writeEntry } from "../../../../core/effects/entry_codec.ts";
 import { ByteWriter, encode } from "../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../core/pipeline/reply.ts";
 
@@ -21,4 +21,13 @@ Deno.test("isPlainOverwrite() finds a single overwrite of one key, and nothing e
     [false, false, false, false],
   );
   for (const length of [0, 200, 16_384]) assertEquals(isPlain({ bytes: new Uint8Array(length).fill(1) }, {}), false);
+});
+
+Deno.test("checkEntries() accepts the timestamps that 0.7 wrote after 2059, which count as the oldest", () => {
+  for (const [written, read] of [[2 ** 53 - 1, 2 ** 53 - 1], [2 ** 53, 1], [2 ** 55, 1]] as const) {
+    const out = new ByteWriter();
+    writeEntry(out, 0, 1, 2, written, undefined, new EffectList(), undefined);
+    const { count } = checkEntries({ bytes: out.bytes, start: 0, end: out.length });
+    assertEquals([count, timestampOf(out.bytes, 0)], [1, read]);
+  }
 });

@@ -24,3 +24,25 @@ Deno.test("HybridClock is later than what it has seen", () => {
   assertEquals(clock.next(), ahead + 1);
   assertEquals(clock.ageOf(ahead), -128);
 });
+
+Deno.test("HybridClock forgets a time that is far ahead, unless other datacenters order their writes by it", () => {
+  for (const isShared of [false, true]) {
+    const wall = { time: Date.UTC(2050, 0, 1) };
+    const clock = new HybridClock({ wall: () => wall.time }, () => isShared);
+    const wrong = clock.next();
+    wall.time = Date.UTC(2026, 0, 1);
+    clock.refresh();
+    assertEquals(clock.next() > wrong, isShared);
+    clock.observe(wrong + 100);
+    assertEquals(clock.next() > wrong + 100, isShared);
+  }
+});
+
+Deno.test("HybridClock counts on after 2059", () => {
+  const clock = new HybridClock({ wall: () => Date.UTC(2300, 0, 1) });
+  const first = clock.next();
+  clock.observe(first + 2 ** 40);
+  clock.refresh();
+  assertEquals(clock.next(), first + 2 ** 40 + 1);
+  assert(Number.isSafeInteger(clock.next()));
+});
