@@ -62,7 +62,7 @@ function send(
   isForced = false,
 ): Promise<RotationBody> {
   const path = `/rotate/${name}${isForced ? "?force" : ""}`;
-  return client.withHeaders(writeRotation(name, value, secret)).getObject(path, rotationBody);
+  return client.withHeaders(writeRotation(name, value, secret), secret).getObject(path, rotationBody);
 }
 
 /** Takes the cluster through the steps of core/contracts/secrets.ts. Throws an AdminError if a node doesn't follow. */

@@ -6,6 +6,9 @@
  *     page                   allowed                              callers on this machine
  *     operator               with `Authorization: Bearer TOKEN`   callers on this machine, except other websites
  *
+ * Without a token, the port gives a caller no more than the client port does. So unless anonymous clients may do
+ * everything, an operator also needs the password of a user that may, or proof of the nodes' secret.
+ *
  * Without a token, a browser on this machine could be used by any page it shows. Two checks prevent that:
  * - DNS rebinding: a page whose own name was made to resolve to this machine sends that name as Host, which must be a
  *   name of this machine.
@@ -15,6 +18,8 @@
  * Requests forwarded by a proxy on this machine count as remote. With a token these checks are unnecessary, because
  * such a page doesn't have it.
  */
+import { Buffer } from "node:buffer";
+import { createHmac } from "node:crypto";
 import { isPassword } from "../lib/password.ts";
 import { isLoopback } from "../system/transport.ts";
 
@@ -28,9 +33,18 @@ export type Access = "anyone" | "operator" | "page";
 /** A proxy adds at least one of these headers. */
 const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
-export interface AccessRules {
+/** The credentials that a node accepts now. */
+export interface Guard {
   /** The value of the option `admin_token`. */
-  readonly token: string | undefined;
+  readonly adminToken: string | undefined;
+  /** True if a client that logs in like this may do everything. An empty `user` is the default one. */
+  isAdministrator(user: string, password: string): boolean;
+}
+
+export interface AccessRules {
+  readonly guard: Guard;
+  /** The secrets that the node accepts from its peers. */
+  readonly secrets: readonly string[];
   /** Names of this machine besides addresses and localhost. */
   readonly hostNames: readonly string[];
 }
@@ -51,14 +65,14 @@ export interface Refusal {
 export function refusalOf(
   { access = "operator", changes }: { readonly access?: Access; readonly changes?: true },
   caller: Caller,
-  { token, hostNames }: AccessRules,
+  { guard, secrets, hostNames }: AccessRules,
 ): Refusal | undefined {
   if (access === "anyone") return undefined;
   const { headers } = caller;
-  if (token !== undefined) {
-    if (access === "page" || hasToken(headers.get("authorization"), token)) return undefined;
-    const reason = "this path needs the admin_token of the configuration, sent as Authorization: Bearer TOKEN";
-    return { status: 401, reason, headers: { "www-authenticate": 'Bearer realm="dynomite"' } };
+  const { user, password } = loginOf(headers.get("authorization") ?? "");
+  if (guard.adminToken !== undefined) {
+    if (access === "page" || isPassword(guard.adminToken, password)) return undefined;
+    return unauthorized("this path needs the admin_token of the configuration, sent as Authorization: Bearer TOKEN");
   }
   if (!isLoopback(caller.address) || PROXY_HEADERS.some((name) => headers.has(name))) {
     return forbidden("this path is open only to callers on this machine; set admin_token to use it from elsewhere");
@@ -73,17 +87,35 @@ export function refusalOf(
       "a page of another website can't change this node; set admin_token for tools that run in a browser",
     );
   }
-  return undefined;
+  if (access === "page" || guard.isAdministrator(user, password)) return undefined;
+  if (secrets.some((secret) => isPassword(proofOf(secret), password))) return undefined;
+  return unauthorized("this path needs the password of an administrator, because no admin_token is set");
+}
+
+/** What a command sends in place of the nodes' secret, which can't be derived from it. */
+export function proofOf(secret: string): string {
+  return createHmac("sha256", secret).update("stats port").digest("hex");
+}
+
+/** The value of `Authorization` for a user of the client port. */
+export function basicLogin(user: string, password: string): string {
+  return `Basic ${Buffer.from(`${user}:${password}`).toString("base64")}`;
+}
+
+function unauthorized(reason: string): Refusal {
+  return { status: 401, reason, headers: { "www-authenticate": 'Bearer realm="dynomite"' } };
 }
 
 function forbidden(reason: string): Refusal {
   return { status: 403, reason };
 }
 
-/** Takes the same time for every header. */
-function hasToken(header: string | null, token: string): boolean {
-  const match = /^bearer +(\S+)\s*$/i.exec(header ?? "");
-  return isPassword(token, match?.[1] ?? "") && match !== null;
+/** Reads the schemes Bearer and Basic. What the header lacks is empty. */
+function loginOf(header: string): { readonly user: string; readonly password: string } {
+  const [, scheme = "", value = ""] = /^(bearer|basic) +(\S+)\s*$/i.exec(header) ?? [];
+  if (scheme.toLowerCase() !== "basic") return { user: "", password: value };
+  const [, user = "", password = ""] = /^([^:]*):(.*)$/s.exec(Buffer.from(value, "base64").toString()) ?? [];
+  return { user, password };
 }
 
 /** True for a loopback address, localhost, and each of `hostNames`. */

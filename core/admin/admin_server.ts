@@ -10,6 +10,7 @@ import { AcceptLoop, type AcceptParts } from "../system/accept_loop.ts";
 import type { InboundPort } from "../system/descriptor_reserve.ts";
 import { messageOf } from "../system/logger.ts";
 import { type Address, bind, type Connection, formatAddress, type Transport } from "../system/transport.ts";
+import type { Guard } from "./access.ts";
 import { HttpConnection } from "./http_connection.ts";
 import type { HttpRequest } from "./http_request.ts";
 import { text } from "./responses.ts";
@@ -24,14 +25,18 @@ export type Responder = (request: AdminRequest) => Promise<Response>;
 export interface AdminOptions extends AdminTarget {
   /** The host of `stats_listen`. */
   readonly host: string;
-  /** Returns the current `admin_token`. */
-  token(): string | undefined;
+  readonly guard: Guard;
+  /** The configured secret, which a cluster with `host` may have changed since. */
+  readonly secret: string | undefined;
 }
 
 /** Answers requests about one node. */
-export function responderOf({ host, token, ...target }: AdminOptions): Responder {
+export function responderOf({ host, guard, secret, ...target }: AdminOptions): Responder {
   const hostNames = [host, target.node.processInfo.hostname];
-  return (request) => respond(request, { ...target, table: routes, rules: { token: token(), hostNames } });
+  return (request) => {
+    const secrets = secret === undefined ? [] : target.node.settings.credentials?.secrets ?? [secret];
+    return respond(request, { ...target, table: routes, rules: { guard, secrets, hostNames } });
+  };
 }
 
 export interface AdminParts extends AcceptParts {

@@ -94,6 +94,8 @@ export interface AdminRequest {
   readonly headers: Headers;
   /** The caller's IP address. */
   readonly callerAddress: string;
+  /** The request is repeated for a restarted worker. It was admitted earlier, perhaps with credentials that have changed. */
+  readonly wasAdmitted?: true;
 }
 
 export interface RouterParts extends AdminTarget {
@@ -137,7 +139,7 @@ async function dispatch(request: AdminRequest, { table, rules, ...target }: Rout
     const allow = methods.join(", ");
     return text(`${route.path}: expected method ${allow}, got ${method}\n`, 405, { allow });
   }
-  const refusal = refusalOf(route, { address: callerAddress, headers }, rules);
+  const refusal = request.wasAdmitted ? undefined : refusalOf(route, { address: callerAddress, headers }, rules);
   if (refusal !== undefined) return text(`${refusal.reason}\n`, refusal.status, refusal.headers);
   if (route.changes) {
     const fields = { category: "admin", method, path: url.pathname, client: callerAddress };

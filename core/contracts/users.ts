@@ -7,6 +7,8 @@ export interface UserDirectory {
   readonly isOpen: boolean;
   /** A string that is equal at nodes whose default users accept the same passwords; empty if none is needed. */
   readonly defaultPasswords: string;
+  /** True if this user accepts the password, and can give itself any permission. An empty `name` is the default user. */
+  isAdministrator(name: string, password: string): boolean;
   /**
    * Sets the password of clients that name no user; undefined for none. Unless it is from a `command`, it also applies
    * after `load` of a file without that user.

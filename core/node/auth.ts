@@ -6,6 +6,7 @@
  * password.
  */
 import type { Ends } from "../contracts/client_view.ts";
+import { isPassword } from "../lib/password.ts";
 import { type Address, isLoopback } from "../system/transport.ts";
 import type { UserDirectory } from "../contracts/users.ts";
 import type { Ports } from "./ports.ts";
@@ -25,6 +26,12 @@ export class Auth implements AuthView {
     this.users = protocol.users?.createDirectory(options.password);
     this.protectedPorts = options.protectedPorts ?? "none";
     this.#ports = ports;
+  }
+
+  /** True if a client that logs in like this may do everything. An empty `user` is the default one. */
+  isAdministrator(user: string, password: string): boolean {
+    if (this.users !== undefined) return this.users.isAdministrator(user, password);
+    return this.password === undefined || isPassword(this.password, password);
   }
 
   deniesAnonymous({ remote, local }: Ends): boolean {

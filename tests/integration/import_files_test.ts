@@ -90,7 +90,7 @@ testWith(["redis-server"], "dynomite import reads an RDB file", async (test) => 
     const listenTls = { kind: "tcp", host: "127.0.0.1", port: freePort() } as const;
     await using secure = await startEmbeddedNode({ ...files, listenTls, requirepass: "secret" });
     const args = ["import", "dump.rdb", ...statsOf(secure), "--db=3", "--tls", `--ca-file=${files.authorities}`];
-    assertMatch(await folder.error(...args), /NOAUTH[^]*--password-file/);
+    assertMatch(await folder.error(...args), /requires the password[^]*--password-file/);
     await Deno.writeTextFile(`${folder.path}/password`, "secret\n");
     assertEquals(await folder.output(...args, "--password-file=password"), "imported 1 key\n");
   });

@@ -119,7 +119,10 @@ Deno.test("--data in front of a server refuses a data file, and a path that can'
 
 Deno.test("ACL LOAD brings a replaced password back on no static node", async () => {
   await using cluster = twoDatacenters(() => ({ requirepass: "old", aclfile: "users.acl", allow_c_peers: "true" }));
-  for (const { disk } of cluster.nodes) Deno.writeTextFileSync(`${disk}/users.acl`, "user ann on >pw +@all\n");
+  for (const node of cluster.nodes) {
+    Deno.writeTextFileSync(`${node.disk}/users.acl`, "user ann on >pw +@all\n");
+    node.password = "old";
+  }
   await cluster.explain(async () => {
     await startAll(cluster);
     using first = await cluster.node(0).connect("old");

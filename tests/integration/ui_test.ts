@@ -218,7 +218,7 @@ testWith([BROWSER, NAMESPACES], "/ui shows the backlog's limit, and the conflict
   }
   await using browser = await Browser.start();
   const { page } = await browser.open(`http://${eu.statsAddress}/ui`);
-  await page.getByLabel("admin_token", { exact: true }).fill("open-sesame");
+  await page.getByLabel("admin_token or password").fill("open-sesame");
   await page.keyboard.press("Enter");
   await untilRow(page, ["us", "connected", "0.0 s", "0 B of 100 MB", "0", "0"]);
   const heal = await network.cut([eu], [us]);
@@ -307,12 +307,12 @@ testWith([BROWSER], "/ui asks for the admin_token, stores it for the tab, and se
   server.token = "open-sesame";
   await using browser = await Browser.start();
   const { page } = await browser.open(server.address);
-  const field = page.getByLabel("admin_token", { exact: true });
+  const field = page.getByLabel("admin_token or password");
   await field.waitFor();
   assertEquals(await accessibilityFindings(page), []);
   await field.fill("wrong");
   await page.keyboard.press("Enter");
-  await until("the wrong one was tried", () => server.authorizations.has("Bearer wrong"), LIMIT_MS);
+  await until("the wrong one was tried", () => server.authorizations.has(`Basic ${btoa(":wrong")}`), LIMIT_MS);
   await field.fill("open-sesame");
   await page.keyboard.press("Enter");
   await untilText(page, "#health-value", "3 of 3 up");
@@ -332,8 +332,8 @@ testWith(
     const { host, statsPort } = cluster.node(0);
     const { page, foreign } = await browser.open(`http://${host}:${statsPort}/ui`);
     await untilText(page, "#token-reason", "admin_token");
-    await untilText(page, "#topology-problem", "Requires the admin_token");
-    await page.getByLabel("admin_token", { exact: true }).fill("open-sesame");
+    await untilText(page, "#topology-problem", "Requires a login");
+    await page.getByLabel("admin_token or password").fill("open-sesame");
     await page.keyboard.press("Enter");
     await untilText(page, "#health-value", "1 of 1 up");
     assertEquals(foreign, []);

@@ -20,7 +20,7 @@ function eventsAt(cluster: SimCluster, index: number, wanted: string): string[] 
 }
 async function get(cluster: SimCluster, index: number, path: string): Promise<Response> {
   const request = { method: "GET", url: `http://localhost${path}`, headers: new Headers(), callerAddress: "127.0.0.1" };
-  const rules = { token: undefined, hostNames: [] };
+  const rules = { guard: nodeOf(cluster, index).auth, secrets: [], hostNames: [] };
   const parts = { node: nodeOf(cluster, index), table: routes, rules, logLevel: undefined, reload: undefined };
   const response = respond(request, parts);
   await cluster.clock.run(2500);

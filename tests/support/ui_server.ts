@@ -36,7 +36,7 @@ export class UiServer implements AsyncDisposable {
     if (this.missing.has(pathname)) return new Response("unknown path\n", { status: 404 });
     const authorization = request.headers.get("authorization");
     if (authorization !== null) this.authorizations.add(authorization);
-    if (this.token !== undefined && authorization !== `Bearer ${this.token}`) {
+    if (this.token !== undefined && authorization !== `Basic ${btoa(`:${this.token}`)}`) {
       return new Response("this path needs the admin_token\n", { status: 401 });
     }
     const { topology, peers, slowlog, hotkeys, history } = this.fixture;

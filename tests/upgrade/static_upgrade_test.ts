@@ -17,7 +17,9 @@ const libraryOf = (name: string) => `#!lua name=${name}\nredis.register_function
 /** Changes the password, a user, a setting and a library in each round, and checks all of them at each node. */
 class Changes {
   #round = 0;
-  constructor(readonly nodes: readonly Machine[]) {}
+  constructor(readonly nodes: readonly Machine[]) {
+    for (const node of nodes) node.password = "password-0";
+  }
 
   connect(node: Machine) {
     return node.connect(`password-${this.#round}`);
@@ -32,6 +34,7 @@ class Changes {
       ["CONFIG", "SET", "requirepass", `password-${round}`],
     ]);
     assertEquals(replies.map(({ text }) => text), ["OK", "OK", `lib${round}`, "OK"], `at ${node.name}`);
+    for (const node of this.nodes) node.password = `password-${round}`;
     await this.check();
   }
   async check(): Promise<void> {

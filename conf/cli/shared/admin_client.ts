@@ -9,6 +9,7 @@ import { type IncomingMessage, request } from "node:http";
 import { request as secureRequest } from "node:https";
 import { isIP } from "node:net";
 import { type GenericSchema, type InferOutput, safeParse } from "valibot";
+import { basicLogin, proofOf } from "../../../core/admin/access.ts";
 import { ByteWriter, decode } from "../../../core/lib/bytes.ts";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
 import { STARTING_HEADER } from "../../../core/reports/status.ts";
@@ -57,6 +58,10 @@ export interface HttpsOptions {
 
 export interface AdminClientOptions {
   readonly token?: string | undefined;
+  /** The nodes' secret, for a node without a token. Only a proof of it is sent. */
+  readonly secret?: string | undefined;
+  /** A user of the client port, for a node without a token. An empty name is the default user. */
+  readonly login?: { readonly user: string; readonly password: string } | undefined;
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   /** Undefined for plain HTTP. */
@@ -81,26 +86,35 @@ export class AdminClient {
     this.#options = options;
   }
 
-  /** A client for another node. The admin token isn't sent to that node. */
+  get password(): string | undefined {
+    return this.#options.login?.password;
+  }
+
+  /** A client for another node. No credential is sent to that node. */
   forNode(address: TcpAddress, maxTimeoutMs: number): AdminClient {
     const https = this.#options.https && { ...this.#options.https, anyHost: false };
     return new AdminClient(address, { timeoutMs: Math.min(maxTimeoutMs, this.#options.timeoutMs), https });
   }
 
-  /** A client for the same node that also sends these headers. */
-  withHeaders(headers: Readonly<Record<string, string>>): AdminClient {
-    const client = new AdminClient(this.address, { ...this.#options, headers });
+  /** A client for the same node that also sends these headers. `secret` replaces one that is changing. */
+  withHeaders(headers: Readonly<Record<string, string>>, secret = this.#options.secret): AdminClient {
+    const client = new AdminClient(this.address, { ...this.#options, headers, secret });
     client.#chosen = this.#chosen;
     return client;
   }
 
   /** Returns a response with any status. Throws an AdminError if there is none. */
   async get(path: string): Promise<AdminResponse> {
-    const { timeoutMs, token, headers } = this.#options;
+    const { timeoutMs, secret, token = secret && proofOf(secret), login, headers } = this.#options;
     try {
       const host = await (this.#chosen.host ??= this.#choose());
-      const authorization = token !== undefined && { authorization: `Bearer ${token}` };
-      const response = await this.#request(host, path, { ...headers, ...authorization }, timeoutMs);
+      const authorization = token === undefined ? login && basicLogin(login.user, login.password) : `Bearer ${token}`;
+      const response = await this.#request(
+        host,
+        path,
+        { ...headers, ...authorization && { authorization } },
+        timeoutMs,
+      );
       if (response.isStarting) this.#chosen.host = undefined;
       return response;
     } catch (error) {
@@ -147,10 +161,10 @@ export class AdminClient {
     if (isStarting) throw new StartingError(`${this.name}: ${body.trim()}`);
     const what = `${this.name}${withoutQuery(path)}`;
     if (status === 401) {
-      throw new StatusError(
-        status,
-        `${what} requires the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token`,
-      );
+      const remedy = body.includes("needs the admin_token")
+        ? "the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token"
+        : "the password of an administrator: use --password-file, or the node's --data or -c";
+      throw new StatusError(status, `${what} requires ${remedy}`);
     }
     const reason = body.trim().split("\n")[0] ?? "";
     throw new StatusError(status, `${what} failed with status ${status}: ${reason}`, reason);

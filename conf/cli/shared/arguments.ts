@@ -9,7 +9,7 @@ import { describeReadError } from "../../../core/system/read_error.ts";
 import { lacksIpv6 } from "../../../core/net/deno_transport.ts";
 import { reachableHost } from "../../../core/system/transport.ts";
 import { integer, Problem, tcpAddress } from "../../options/value_types.ts";
-import { AdminClient, type TcpAddress } from "./admin_client.ts";
+import { AdminClient, type AdminClientOptions, type TcpAddress } from "./admin_client.ts";
 import { type Command, type CommandName, commands, type LocalCommand } from "./command.ts";
 import { secretsOf } from "../../../core/contracts/secrets.ts";
 
@@ -25,6 +25,8 @@ export interface CommonArguments {
   readonly confFile?: string;
   readonly data?: string;
   readonly token?: string;
+  readonly user?: string;
+  readonly passwordFile?: string;
   readonly timeoutMs?: number;
 }
 
@@ -54,6 +56,13 @@ export const commonFlags: readonly FlagRow[] = [
     argument: textArgument("a token"),
     doc: `the admin_token of the node. Other users can see it in the process list: prefer ${tokenVariable} or -c`,
   },
+  {
+    long: "password-file",
+    argument: textArgument("a file name"),
+    doc: "a file with the password for the client port, and for a stats port without a token (default: requirepass " +
+      "with -c)",
+  },
+  { long: "user", argument: textArgument("a name"), doc: "the user that has this password" },
   {
     long: "ca-file",
     argument: textArgument("a file name"),
@@ -116,13 +125,13 @@ function parseAddress(text: string): TcpAddress {
  * @throws {ConfError} if the configuration is needed and invalid.
  */
 export async function connect(given: Partial<CommonArguments>): Promise<AdminClient> {
-  const { address, isSecure, caFile, token, timeoutMs } = given;
-  const options = { token: token ?? environmentToken(), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
+  const { address, isSecure, caFile, timeoutMs } = given;
   const httpsWith = async (path: string | undefined, anyHost: boolean) => {
     if (path === undefined) throw new FlagError("the stats port uses HTTPS: expected --ca-file");
     return { ca: await readCaFile(path), anyHost };
   };
   const conf = await findConf(given);
+  const options = { ...await credentialOf(given, conf), timeoutMs: timeoutMs ?? DEFAULT_TIMEOUT_MS };
   if (conf === undefined) {
     return new AdminClient(address!, { ...options, https: isSecure ? await httpsWith(caFile, false) : undefined });
   }
@@ -131,7 +140,38 @@ export async function connect(given: Partial<CommonArguments>): Promise<AdminCli
   // The node:http of older runtimes hangs on an IPv6 address.
   const needsIpv4 = listener.host === "::" && (/^2\.[67]\./.test(Deno.version.deno) || lacksIpv6());
   const own = { ...listener, host: needsIpv4 ? "127.0.0.1" : reachableHost(listener.host) };
-  return new AdminClient(address ?? own, { ...options, token: options.token ?? conf.adminToken, https });
+  return new AdminClient(address ?? own, { ...options, https });
+}
+
+/** The secret precedes a password, whose user may lack permissions. */
+async function credentialOf(
+  given: Partial<CommonArguments>,
+  conf: Conf | undefined,
+): Promise<Pick<AdminClientOptions, "token" | "secret" | "login">> {
+  const token = given.token ?? environmentToken() ?? conf?.adminToken;
+  if (token !== undefined) return { token };
+  if (conf?.secret !== undefined) return { secret: conf.secret };
+  const password = await readPassword(given, conf);
+  return password === undefined ? {} : { login: { user: given.user ?? "", password } };
+}
+
+/** The password of `--password-file`, or else of the configuration. */
+export async function readPassword(
+  given: Partial<CommonArguments>,
+  conf: Conf | undefined,
+): Promise<string | undefined> {
+  const password = await readFlagFile(given.passwordFile) ?? conf?.requirepass;
+  if (given.user !== undefined && password === undefined) throw new FlagError("--user needs --password-file");
+  return password;
+}
+
+/** The content of a file that a flag names, without a last line break. */
+export async function readFlagFile(path: string | undefined): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  const text = await Deno.readTextFile(path).catch((error) => {
+    throw new FlagError(`can't read ${path}: ${describeReadError(error)}`);
+  });
+  return text.replace(/\r?\n$/, "");
 }
 
 /** The configuration of the node to query; undefined if the arguments only have its address. */

@@ -13,10 +13,11 @@ import { importLive } from "../../transfer/live/live_import.ts";
 import { findServers } from "../../transfer/live/servers.ts";
 import { ImportState, nothingSaved } from "../../transfer/state.ts";
 import type { AdminClient } from "../shared/admin_client.ts";
+import { readFlagFile } from "../shared/arguments.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
 import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { openSession, readFlagFile, type SessionFlags, sessionFlags } from "./session.ts";
+import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
 
 export interface ImportFlags extends SessionFlags {
   readonly match: string;

@@ -12,9 +12,10 @@ import { oneOf } from "../../options/value_types.ts";
 import { type SourceFile } from "../../transfer/files/file_import.ts";
 import { writePlainCopy } from "../../transfer/files/plain_copy.ts";
 import { S3File } from "../../transfer/s3_file.ts";
+import { readFlagFile } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
 import { notice } from "../shared/progress.ts";
-import { DEFAULT_RETRY_SECONDS, readFlagFile, type SessionFlags } from "./session.ts";
+import { DEFAULT_RETRY_SECONDS, type SessionFlags } from "./session.ts";
 
 export interface LocationFlags extends SessionFlags {
   readonly endpoint: string;

@@ -1,12 +1,11 @@
 /** The flags that import, backup and restore share, and the cluster connection that those flags configure. */
 import { consistencyNames } from "../../../core/pipeline/consistency.ts";
-import { describeReadError } from "../../../core/system/read_error.ts";
 import { Retries } from "../../../protocols/redis/wire/client/client.ts";
 import type { Conf } from "../../options/schema.ts";
 import { byteSize, integer, mismatch, oneOf, Problem, tcpAddress, type ValueType } from "../../options/value_types.ts";
 import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import type { CommonArguments } from "../shared/arguments.ts";
-import { findConf } from "../shared/arguments.ts";
+import { findConf, readFlagFile, readPassword } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, numberArgument, textArgument } from "../shared/getopt.ts";
 import { Progress, type Rate } from "../shared/progress.ts";
 import { type Cluster, type ClusterAccess, connectCluster } from "./cluster.ts";
@@ -23,8 +22,6 @@ export interface SessionFlags extends CommonArguments {
   readonly usesTls: true;
   readonly certFile: string;
   readonly keyFile: string;
-  readonly user: string;
-  readonly passwordFile: string;
 }
 
 const rate: ValueType<Rate> = {
@@ -75,23 +72,7 @@ export const sessionFlags: readonly FlagRow[] = [
     doc: "a client certificate for TLS (default: tls_cert_file with -c, if the node asks for one)",
   },
   { long: "key-file", argument: textArgument("a file name"), doc: "the private key of that certificate" },
-  { long: "user", field: "user", argument: textArgument("a name"), doc: "the user for the client port" },
-  {
-    long: "password-file",
-    field: "passwordFile",
-    argument: textArgument("a file name"),
-    doc: "a file with the password for the client port (default: requirepass with -c)",
-  },
 ];
-
-/** The content of a file that a flag names, without a last line break. */
-export async function readFlagFile(path: string | undefined): Promise<string | undefined> {
-  if (path === undefined) return undefined;
-  const text = await Deno.readTextFile(path).catch((error) => {
-    throw new FlagError(`can't read ${path}: ${describeReadError(error)}`);
-  });
-  return text.replace(/\r?\n$/, "");
-}
 
 async function readIdentity({ certFile, keyFile }: Partial<SessionFlags>, conf: Conf | undefined) {
   if ((certFile === undefined) !== (keyFile === undefined)) {
@@ -110,14 +91,14 @@ export interface TransferSession extends Cluster, Disposable {
   readonly retries: Retries;
 }
 
-export async function readAccess(given: Partial<SessionFlags>): Promise<ClusterAccess> {
+/** `known` is the password, if it has been read: its file may be a pipe. */
+export async function readAccess(given: Partial<SessionFlags>, known?: string): Promise<ClusterAccess> {
   const { clients: addresses, level = DEFAULT_LEVEL, user } = given;
   const conf = await findConf(given);
   const hasOnlyTls = addresses === undefined && conf?.listenTls !== undefined && conf.listen?.kind !== "tcp";
   const usesTls = given.usesTls === true || given.certFile !== undefined || hasOnlyTls;
   const identity = await readIdentity(given, usesTls ? conf : undefined);
-  const password = await readFlagFile(given.passwordFile) ?? conf?.requirepass;
-  if (user !== undefined && password === undefined) throw new FlagError("--user needs --password-file");
+  const password = known ?? await readPassword(given, conf);
   const ca = usesTls ? await readFlagFile(given.caFile ?? conf?.tlsCaFile ?? conf?.tlsClientCaFile) : undefined;
   return { addresses, level, usesTls, ca, identity, user, password };
 }
@@ -127,7 +108,7 @@ export async function openSession(
   admin: AdminClient,
   { allowsMemcached = false } = {},
 ): Promise<TransferSession> {
-  const access = { ...await readAccess(given), allowsMemcached };
+  const access = { ...await readAccess(given, admin.password), allowsMemcached };
   const progress = new Progress(given.maxRate);
   const retries = new Retries(1000 * (given.retrySeconds ?? DEFAULT_RETRY_SECONDS), progress.notice);
   const cluster = await connectCluster(admin, access, retries);

@@ -110,12 +110,13 @@ export class Worker implements WorkerCalls {
       get: () => this.#logLevel,
       set: (level: number) => supervisor.tell("setLogLevel", this.#logLevel = level),
     }) as LogLevelControl;
-    const { statsListen } = this.#running.conf;
+    const { statsListen, secret } = this.#running.conf;
     const host = statsListen?.kind === "tcp" ? statsListen.host : "";
     this.#responder = responderOf({
       node: this.#node,
       host,
-      token: () => this.#node.auth.adminToken,
+      guard: this.#node.auth,
+      secret,
       joined: joined && joinedRoutes(joined, { ...joined.conf, copies: joined.copies }),
       logLevel: control,
       reload: () => supervisor.call("reload", undefined),
@@ -194,13 +195,10 @@ export class Worker implements WorkerCalls {
 
   /** Repeats a request that the machine has accepted earlier, unless the cluster's settings have replaced it. */
   async #replay({ request, at }: Changes["requests"][number]): Promise<void> {
-    const { settings, auth: { adminToken } } = this.#node;
+    const { settings } = this.#node;
     const [, side] = /\/set_consistency\/(read|write)\//.exec(request.url) ?? [];
     if (side !== undefined && (settings.changeOf(`${side}_consistency`)?.at ?? 0) >= at) return;
-    // The token may have changed since.
-    const headers = new Headers(request.headers);
-    if (adminToken !== undefined) headers.set("authorization", `Bearer ${adminToken}`);
-    await this.respond({ ...request, headers: [...headers] });
+    await this.respond({ ...request, wasAdmitted: true });
   }
 
   drain(): Promise<void> {

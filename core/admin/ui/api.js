@@ -3,13 +3,13 @@
 /** Requests to the stats port that served this page. */
 
 const TIMEOUT_MS = 8000;
-const TOKEN_KEY = "dynomite_admin_token";
+const LOGIN_KEY = "dynomite_login";
 
 /** @typedef {"unreachable" | "token" | "missing" | "refused"} ApiProblem */
 
 export class ApiError extends Error {
   /**
-   * @param {ApiProblem} problem `token`: the admin_token is missing or wrong; `missing`: the node doesn't know the path
+   * @param {ApiProblem} problem `token`: the admin_token or password is missing or wrong; `missing`: the node doesn't know the path
    * @param {string} text of the node, if it responded
    */
   constructor(problem, text) {
@@ -21,15 +21,15 @@ export class ApiError extends Error {
 }
 
 export class Api {
-  /** Sent with every request. Stored until the tab is closed. */
-  get token() {
-    return sessionStorage.getItem(TOKEN_KEY) ?? "";
-  }
-
-  /** @param {string} token */
-  set token(token) {
-    if (token === "") sessionStorage.removeItem(TOKEN_KEY);
-    else sessionStorage.setItem(TOKEN_KEY, token);
+  /**
+   * Sends these credentials with every request, until the tab is closed.
+   *
+   * @param {string} user empty for the default user, and for the admin_token
+   * @param {string} password or the admin_token
+   */
+  logIn(user, password) {
+    const bytes = new TextEncoder().encode(`${user}:${password}`);
+    sessionStorage.setItem(LOGIN_KEY, `Basic ${btoa(String.fromCharCode(...bytes))}`);
   }
 
   /**
@@ -39,12 +39,12 @@ export class Api {
    * @throws {ApiError}
    */
   async get(path, query = {}) {
-    const { token } = this;
+    const authorization = sessionStorage.getItem(LOGIN_KEY);
     const search = new URLSearchParams(query).toString();
     let response;
     try {
       response = await fetch(search === "" ? path : `${path}?${search}`, {
-        headers: token === "" ? {} : { authorization: `Bearer ${token}` },
+        headers: authorization === null ? {} : { authorization },
         cache: "no-store",
         credentials: "same-origin",
         signal: AbortSignal.timeout(TIMEOUT_MS),

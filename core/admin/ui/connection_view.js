@@ -2,7 +2,7 @@
 /// <reference lib="dom" />
 /**
  * The connection to the node: the status in the header, the banner while the node doesn't respond, the form for the
- * admin_token.
+ * admin_token or password.
  */
 import { byId, setText } from "./dom.js";
 import { span, timeOfDay } from "./format.js";
@@ -26,9 +26,10 @@ export class ConnectionView {
    */
   constructor(api, retry) {
     const input = /** @type {HTMLInputElement} */ (byId("token"));
+    const user = /** @type {HTMLInputElement} */ (byId("user"));
     byId("token-form").addEventListener("submit", (event) => {
       event.preventDefault();
-      api.token = input.value;
+      api.logIn(user.value, input.value);
       input.value = "";
       retry();
     });

@@ -184,7 +184,7 @@ function showProblem(section, error) {
     error.problem === "missing"
       ? "Not supported by the version of this node."
       : error.problem === "token"
-      ? "Requires the admin_token."
+      ? "Requires a login."
       : `Failed to load: ${error.message}`,
   );
 }

@@ -47,6 +47,12 @@ export class Users implements UserDirectory {
     const { isEnabled, hashes } = this.default;
     return this.isOpen ? "" : JSON.stringify(isEnabled ? hashes.toSorted() : []);
   }
+  isAdministrator(name: string, password: string): boolean {
+    const user = this.find(decodeLatin1(encode(name)) || DEFAULT);
+    if (user === undefined || !user.accepts(decodeLatin1(encode(password)))) return false;
+    const setUser = this.#context.table.find("acl|setuser")!;
+    return user.selectors.some(({ commands }) => commands.allowsRow(setUser));
+  }
   setPassword(password: string | undefined, source?: "command"): void {
     const rule = password === undefined ? "nopass" : `>${decodeLatin1(encode(password))}`;
     if (source === undefined) [this.#passwordRule, this.#keptHashes] = [rule, []];

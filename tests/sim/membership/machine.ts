@@ -140,7 +140,8 @@ export class Machine extends SimMachine<State> {
     const respond = responderOf({
       node,
       host: this.host,
-      token: () => undefined,
+      guard: { adminToken: undefined, isAdministrator: () => true },
+      secret: undefined,
       logLevel: undefined,
       reload: undefined,
     });

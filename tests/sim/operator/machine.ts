@@ -178,7 +178,8 @@ export class Machine extends SimMachine<State> {
         node,
         host,
         joined,
-        token: () => undefined,
+        guard: { adminToken: undefined, isAdministrator: () => true },
+        secret: undefined,
         logLevel: undefined,
         reload: undefined,
       });

@@ -42,7 +42,7 @@ export async function runOnMachines(examples: readonly Example[], cluster: RealC
       // Only `status` is repeated: the nodes need a moment to learn about each other.
       await until(`\`${command}\` prints ${shown}`, async () => {
         printed = cluster.toShown(await outputOf(machine, command)).trimEnd();
-        return expected.test(printed) || command !== "dynomite status";
+        return expected.test(printed) || !command.startsWith("dynomite status");
       }).catch((error) => printed += `\n${error}`);
       assertMatch(printed, expected);
     }

@@ -54,6 +54,8 @@ export class Machine implements AsyncDisposable {
   readonly prefix: readonly string[];
   /** Added to the environment of its programs. */
   env: Readonly<Record<string, string>> = {};
+  /** What `fetch` and the commands send to the stats port. */
+  password: string | undefined;
   /** The command that stands for `dynomite`. */
   program = ownCommand;
   readonly #site: Site;
@@ -111,7 +113,7 @@ export class Machine implements AsyncDisposable {
   /** The process ends with the machine. */
   spawn(command: readonly string[], output: "piped" | "null" = "null"): Deno.ChildProcess {
     const [program, ...args] = [...this.prefix, ...command];
-    const env = { ...ownEnvironment, ...this.env };
+    const env = { ...ownEnvironment, ...this.password && { DYNOMITE_ADMIN_TOKEN: this.password }, ...this.env };
     this.#children.push(
       new Deno.Command(program!, { args, env, cwd: this.disk, stdin: "null", stdout: output, stderr: output }).spawn(),
     );
@@ -214,7 +216,8 @@ export class Machine implements AsyncDisposable {
   }
   /** Sends a request to the stats port. */
   async fetch(path: string, method = "GET"): Promise<{ readonly status: number; readonly body: string }> {
-    const response = await fetch(`http://${this.statsAddress}${path}`, { method });
+    const headers = new Headers(this.password === undefined ? [] : [["authorization", `Bearer ${this.password}`]]);
+    const response = await fetch(`http://${this.statsAddress}${path}`, { method, headers });
     return { status: response.status, body: await response.text() };
   }
   /** The counters of the node, from its stats port. */

@@ -52,6 +52,7 @@ async function untilSettled(cluster: StoredCluster): Promise<void> {
   const node = cluster.node(0);
   let status = "";
   await until("the cluster is healthy", async () => {
+    node.password = cluster.password;
     status = (await node.run(`status ${node.statsAddress}`)).stdout;
     return status.startsWith("healthy") && !/moving|joining|not upgraded/.test(status);
   }).catch(() => fail(`expected a healthy cluster, got ${status}`));

@@ -1,15 +1,16 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
-import { refusalOf } from "../../../../core/admin/access.ts";
+import { type AccessRules, basicLogin, proofOf, refusalOf } from "../../../../core/admin/access.ts";
 
-const own = { token: undefined, hostNames: ["db7", "0.0.0.0"] };
-const withToken = { ...own, token: "s3cret" };
+const open = { adminToken: undefined, isAdministrator: () => true };
+const own = { guard: open, secrets: ["the nodes' secret"], hostNames: ["db7", "0.0.0.0"] };
+const withToken = { ...own, guard: { ...open, adminToken: "s3cret" } };
 const read = { access: "operator" } as const;
 const change = { access: "operator", changes: true } as const;
 
 function status(
   route: Parameters<typeof refusalOf>[0],
   headers: Record<string, string>,
-  { rules = own, address = "127.0.0.1" }: { rules?: typeof withToken | typeof own; address?: string } = {},
+  { rules = own, address = "127.0.0.1" }: { rules?: AccessRules; address?: string } = {},
 ): number | undefined {
   return refusalOf(route, { address, headers: new Headers(headers) }, rules)?.status;
 }
@@ -46,6 +47,22 @@ Deno.test("refusalOf() with a token requires it from every caller", () => {
   }
   const refusal = refusalOf(read, { address: "127.0.0.1", headers: new Headers() }, withToken);
   assertEquals(refusal?.headers, { "www-authenticate": 'Bearer realm="dynomite"' });
+});
+
+Deno.test("refusalOf() without a token asks local callers for a password or the secret, if clients need one", () => {
+  const isAdministrator = (user: string, password: string) => ["/pw", "ops/é: x"].includes(`${user}/${password}`);
+  const rules = { ...own, guard: { ...open, isAdministrator } };
+  for (const route of [read, change]) assertEquals(status(route, {}, { rules }), 401);
+  for (const access of ["anyone", "page"] as const) assertEquals(status({ access }, {}, { rules }), undefined);
+  const proof = `Bearer ${proofOf(own.secrets[0]!)}`;
+  for (const authorization of ["Bearer pw", basicLogin("", "pw"), basicLogin("ops", "é: x"), proof]) {
+    assertEquals(status(change, { authorization }, { rules }), undefined);
+    assertEquals(status(change, { authorization }, { rules, address: "10.1.2.3" }), 403);
+    assertEquals(status(change, { authorization }, { rules: withToken }), 401);
+  }
+  for (const authorization of ["Bearer p", "Basic pw", basicLogin("ops", "pw"), `Bearer ${proofOf("another")}`]) {
+    assertEquals([authorization, status(read, { authorization }, { rules })], [authorization, 401]);
+  }
 });
 
 Deno.test("refusalOf() without a token prevents DNS rebinding", () => {

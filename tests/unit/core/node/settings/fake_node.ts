@@ -31,6 +31,9 @@ export class FakeUsers implements UserDirectory {
   setPassword(password: string | undefined): void {
     this.replace("default", `user default ${password ?? ""}`);
   }
+  isAdministrator(): boolean {
+    return false;
+  }
   keepPasswords(): void {}
   replace(name: string, line: string | undefined): string | undefined {
     if (line?.includes("invalid")) return "an invalid rule";
