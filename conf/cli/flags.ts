@@ -117,7 +117,7 @@ function optionFlag(long: string, doc: string): NodeFlagRow {
 }
 function secretFlags(long: string, option: string, doc: string, brief?: string): readonly NodeFlagRow[] {
   return [
-    { ...optionFlag(long, `${doc}. Other users can see it in the process list`), option },
+    { ...optionFlag(long, `${doc}. It shows in the process list while the program starts`), option },
     {
       long: `${long}-file`,
       option: `${option}_file`,

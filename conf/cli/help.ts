@@ -56,7 +56,7 @@ export function describeUsage(width = HELP_WIDTH): string {
 export function shortUsage(): string {
   return "Usage: dynomite [-?hVdDtg] [-v verbosity level] [-o output file]\n" +
     "                [-c conf file] [-p pid file] [-s stats port] [-a stats addr]\n" +
-    "       dynomite --host name [--data file] [--join hosts --secret secret]\n" +
+    "       dynomite --host name [--data file] [--join hosts --secret-file file]\n" +
     "       dynomite --generate-tokens nodes\n" +
     "       dynomite --generate-cluster layout --output-dir folder [--hosts hosts]\n" +
     "                [--tokens-per-node N] [--set key=value]... [--tls]\n" +

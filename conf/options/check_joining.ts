@@ -21,7 +21,7 @@ export function checkJoining(
     return;
   }
   if (join !== undefined && "secret" in values && secret === undefined) {
-    problem("join", "requires secret (--secret), which the first node has printed");
+    problem("join", "requires secret (--secret-file), which all nodes share");
   }
   if (spare && !isSet("join")) problem("spare", "requires join");
   if (spare === false && values.replaceAfterMs) problem("replaceAfterMs", "requires spare");

@@ -12,6 +12,7 @@
  *     node.db-damaged/           damaged segments that were replaced
  *     node.db-backlog/           the writes that another datacenter is missing
  *     node.db.cluster            the node file: the cluster's state; with `--host`, also the flags and the place
+ *     node.db.secret             the secret that a founder has generated, for the operator to copy
  *     node.db-worker2            the data file of the second worker of a node with `--host`
  *     node.db-worker2.cluster    the second worker's node file
  *     node.db-workers/           the data files of workers without `--host`
@@ -50,6 +51,9 @@ export function damagedPath(path: string): string {
 }
 export function nodeFilePath(path: string): string {
   return `${path}.cluster`;
+}
+export function secretPath(nodeFile: string): string {
+  return nodeFile.replace(/\.cluster$/, ".secret");
 }
 export function backlogPath(nodeFile: string): string {
   return `${nodeFile.replace(/\.cluster$/, "")}-backlog`;

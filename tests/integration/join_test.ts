@@ -30,7 +30,7 @@ testOn(
       `--host ${name} --data node.db${i ? " --join a.example --secret S" : ""}`
     );
     await a.start(lines[0]!).says("to add a node");
-    const secret = /--secret (\w+)/.exec(a.output)![1]!;
+    const secret = Deno.readTextFileSync(`${a.disk}/node.db.secret`).trim();
     const alone = await a.run("status");
     assertMatch(alone.stdout, /^degraded: .*\n- dc1 has 1 of 3 copies\n {2}Add 2 nodes with --join/);
     assertEquals(alone.code, 1);

@@ -1,5 +1,5 @@
 /** What a user of a node's machine can learn and do without a credential. */
-import { assertEquals, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
 import { Machine } from "../support/cluster/machine.ts";
 
 const lineOf = ({ peerAddress, port, statsPort }: Machine, flags: string) =>
@@ -25,3 +25,15 @@ Deno.test("without a token, the password guards the stats port, and the node's f
   assertEquals((await describe("--password-file default")).code, 1);
   await node.succeed("describe --data node.db");
 });
+
+for (const workers of Deno.build.os === "linux" ? [1, 2] : []) {
+  Deno.test(`with ${workers} workers, no secret is in the output or the process list`, async () => {
+    await using node = new Machine();
+    await node.start(lineOf(node, `--new-cluster --workers ${workers} --password word1 --token=word2`)).ready();
+    const path = `${node.disk}/node.db.secret`;
+    assertEquals(Deno.statSync(path).mode! & 0o777, 0o600);
+    assertStringIncludes(node.output, "--secret-file node.db.secret");
+    assert(!node.output.includes(Deno.readTextFileSync(path).trim()));
+    assert(!/word\d/.test(node.output + Deno.readTextFileSync(`/proc/${node.pid}/cmdline`)));
+  });
+}

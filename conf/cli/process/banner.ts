@@ -1,4 +1,5 @@
 /** The lines that a started node prints to stdout: its addresses, and how to connect. */
+import { basename } from "node:path";
 import { type Address, formatAddress, isLocal, reachableHost } from "../../../core/system/transport.ts";
 import { DEFAULT_DATA } from "../../options/data_path.ts";
 import type { Conf } from "../../options/schema.ts";
@@ -32,7 +33,7 @@ export function startBanner(
 }
 
 /** What a node with `host` adds to the banner. */
-export function joinHints({ conf, hasFounded, gain, showsSecret, secretFile }: JoinFacts): string[] {
+export function joinHints({ conf, hasFounded, gain, secretFile }: JoinFacts): string[] {
   const { host, listen, statsListen, datacenter, rack, server } = conf;
   const data = server.kind !== "embedded"
     ? ` --data node.db --servers ${conf.workers > 1 ? "'[HOST:PORT, ...]'" : "HOST:PORT"}`
@@ -51,11 +52,10 @@ export function joinHints({ conf, hasFounded, gain, showsSecret, secretFile }: J
     ...hasFounded ? ["this node has founded a new cluster"] : [],
     ...gain === undefined ? [] : [gain],
     ...closed.length > 0 && !isLocal(host!) ? [`for access from other machines, ${closed.join(" and ")}`] : [],
+    ...secretFile === undefined ? [] : [`the cluster's secret is in ${secretFile}; copy that file to each new node`],
     `to add a node, run there: dynomite --host HOST${data}${workers} --join ${
       formatAddress(host!).replace(/:8101$/, "")
-    } ` +
-    (showsSecret ? `--secret ${conf.secret}` : secretFile === undefined ? "--secret-file FILE" : "--secret SECRET"),
-    ...!showsSecret && secretFile !== undefined ? [`the secret is in ${secretFile}`] : [],
+    } --secret-file ${secretFile === undefined ? "FILE" : basename(secretFile)}`,
   ];
 }
 

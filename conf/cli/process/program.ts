@@ -3,6 +3,7 @@ import type { DatacenterLayout } from "../../cluster/layout.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import { ConfError } from "../../options/conf_error.ts";
 import { FlagError, type Flags, parseFlags } from "../flags.ts";
+import { hideCredentials } from "../shared/process_list.ts";
 import { asksForJsonLog, COMMAND_LINE, loadConf, loadProgramConf } from "../../options/load.ts";
 import {
   fileOutput,
@@ -81,6 +82,7 @@ function describeCheck(source: string, result: "valid" | "invalid"): string {
 
 /** Runs the program with these command-line arguments, and returns its exit code. */
 export async function runProgram(args: readonly string[]): Promise<number> {
+  hideCredentials(args);
   let flags: Flags;
   try {
     flags = parseFlags(args);

@@ -54,7 +54,7 @@ export const commonFlags: readonly FlagRow[] = [
   {
     long: "token",
     argument: textArgument("a token"),
-    doc: `the admin_token of the node. Other users can see it in the process list: prefer ${tokenVariable} or -c`,
+    doc: `the admin_token of the node. It shows in the process list at the start: prefer ${tokenVariable} or -c`,
   },
   {
     long: "password-file",

@@ -23,7 +23,7 @@ import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
 import { type ClusterMap, isMember } from "../../../core/replication/cluster/cluster_map.ts";
 import { FileDamage } from "../../../core/storage/embedded/file/damage.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
-import { backlogPath, workerNodeFile } from "../../../core/system/data_file_names.ts";
+import { backlogPath, secretPath, workerNodeFile } from "../../../core/system/data_file_names.ts";
 import { type Logger, messageOf, silentLogger, withFields } from "../../../core/system/logger.ts";
 import { type Random, randomId, systemRandom } from "../../../core/system/random.ts";
 import { addressOf, bind, type Connection, formatAddress, type Transport } from "../../../core/system/transport.ts";
@@ -97,6 +97,7 @@ export class JoinedNode implements RunningNode {
   #file: NodeFile;
   #needsIpv6 = false;
   #written = "";
+  #writtenSecret: string | undefined;
   #writeError: string | undefined;
   #arrival!: Arrival;
   /** The members that had the places of this machine's other workers at its arrival. */
@@ -157,17 +158,23 @@ export class JoinedNode implements RunningNode {
     return this.node.dataStore.keyCount?.();
   }
   get joined() {
-    const { nodeFile, conf: { secret, host } } = this.#loaded;
+    const { host } = this.#loaded.conf;
     const { how, predecessor, members, place } = this.#arrival;
     const { workers = [{ ...host!, ...place }] } = this.#file;
     return {
       conf: this.#running.conf,
       hasFounded: how === "founded",
       gain: how === "admitted" && predecessor === undefined ? describeGain(members, ...workers) : undefined,
-      showsSecret: secret === undefined,
-      secretFile: "secret" in this.#file.inherited ? nodeFile : undefined,
+      secretFile: this.#secretFile,
       readConf: () => this.#readConf(),
     };
+  }
+  /** Where the operator finds a generated secret. Undefined if the operator has given the node one. */
+  get #secretFile(): string | undefined {
+    const { nodeFile, chosen, conf: { host } } = this.#loaded;
+    if (chosen.has("secret") || !("secret" in this.#file.inherited)) return undefined;
+    if (this.#machine.worker?.assignment !== undefined) return undefined;
+    return nodeFile === undefined ? `dynomite-${host!.port}.secret` : secretPath(nodeFile);
   }
   /** What another worker needs from the first one. */
   get assignment(): Assignment {
@@ -524,6 +531,14 @@ export class JoinedNode implements RunningNode {
     const text = JSON.stringify(rest) + (state === undefined ? "" : digestOfState(state));
     if (nodeFile !== undefined && text !== this.#written) this.#machine.writeNodeFile(nodeFile, file);
     this.#written = text;
+    this.#writeSecret();
+  }
+  #writeSecret(): void {
+    const [path, { inherited, credentials }] = [this.#secretFile, this.#file];
+    if (path === undefined) return;
+    const secret = secretsOf(inherited.secret!, credentials?.changes)[0]!;
+    if (secret !== this.#writtenSecret) this.#machine.writeSecret(path, secret);
+    this.#writtenSecret = secret;
   }
   #tryToWrite(file: NodeFile): void {
     try {

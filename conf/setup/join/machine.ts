@@ -1,10 +1,13 @@
 /** What a node with `host` needs of its machine besides the usual `Overrides`. The simulator has its own. */
 import { randomBytes } from "node:crypto";
+import { encode } from "../../../core/lib/bytes.ts";
 import { DenoTransport } from "../../../core/net/deno_transport.ts";
 import { NameCache } from "../../../core/net/name_cache.ts";
 import { SystemClock } from "../../../core/system/clock.ts";
 import { workerNodeFile } from "../../../core/system/data_file_names.ts";
+import { denoFileSystem } from "../../../core/system/deno_file_system.ts";
 import { isLoopback } from "../../../core/system/transport.ts";
+import { replaceWhole } from "../../../core/system/whole_file.ts";
 import { loadProgramConf } from "../../options/load.ts";
 import type { Member } from "../../../gossip/join/calls.ts";
 import { readNodeFile, writeNodeFile } from "../../options/node_file.ts";
@@ -38,6 +41,8 @@ export interface Machine {
   readonly watchdog?: Watchdog | undefined;
   readonly progress?: StartProgress | undefined;
   createSecret(): string;
+  /** Only the file's owner can read it. */
+  writeSecret(path: string, secret: string): void;
   /** True if other machines may reach this name only with IPv6. */
   needsIpv6(host: string): Promise<boolean>;
   openPeerPort(secrets: readonly string[], handler: CallHandler): Promise<PeerPort>;
@@ -57,6 +62,7 @@ export function thisMachine(
     watchdog,
     progress,
     createSecret: () => randomBytes(20).toString("hex"),
+    writeSecret: (path, secret) => replaceWhole(denoFileSystem, path, ".new", encode(`${secret}\n`)),
     async needsIpv6(host) {
       const addresses = (await sockets.lookUp(host)).filter((address) => !isLoopback(address));
       if (addresses.length > 0) return addresses.every((address) => address.includes(":"));

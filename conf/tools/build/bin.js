@@ -21,6 +21,8 @@ function runInDeno() {
   } catch (error) {
     fail(error.message);
   }
+  // The arguments can have credentials. The child shows them if they don't.
+  process.title = "dynomite";
   for (const signal of SIGNALS) if (signal in constants.signals) process.on(signal, () => child.kill(signal));
   child.on("error", (error) => fail(error.message));
   child.on("exit", (code, signal) => process.exit(code ?? 128 + constants.signals[signal]));

@@ -98,6 +98,7 @@ export class Machine extends SimMachine<State> {
       readNodeFile: () => undefined,
       needsIpv6: () => Promise.resolve(false),
       createSecret: () => randomId(parts.random),
+      writeSecret: () => {},
       openPeerPort: (secrets, handler) => {
         process.port = { secrets, handler };
         return Promise.resolve(this.#portOf(process));

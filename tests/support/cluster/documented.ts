@@ -1,16 +1,15 @@
 /**
  * Runs the console blocks whose prompts name machines, such as `a$ dynomite --host a.example`. In the output, `...`
- * stands for any text. In a command, `7f3k...` stands for the secret that the first node has printed.
+ * stands for any text. A secret file is a copy of the first node's, if that has one.
  */
 import { assertEquals, assertMatch } from "@std/assert";
 import readme from "../../../README.md" with { type: "text" };
+import { exists } from "../../../conf/options/text_file.ts";
 import { blocksOf, type Example, examplesOf, programArguments } from "../documents.ts";
 import { runTool } from "../run_tool.ts";
 import { until } from "../until.ts";
 import type { Machine } from "./machine.ts";
 import { RealCluster } from "./real_cluster.ts";
-
-const SHOWN_SECRET = "7f3k...";
 
 /** Runs the three commands of the README, and returns when the cluster is healthy. */
 export function startReadmeCluster(): Promise<RealCluster> {
@@ -28,9 +27,9 @@ export async function runOnMachines(examples: readonly Example[], cluster: RealC
   };
   for (const { machine: letter, command, output: shown } of examples) {
     const machine = cluster.get(letter!);
-    const pattern = shown.replace(SHOWN_SECRET, "...").split(/\.\.\.\n?/).map(RegExp.escape).join("[^]*");
+    const pattern = shown.split(/\.\.\.\n?/).map(RegExp.escape).join("[^]*");
     if (command.includes(" --host ")) {
-      startNode(machine, command.replace(SHOWN_SECRET, () => /--secret (\w+)/.exec(cluster.get("a").output)![1]!));
+      startNode(machine, command, cluster.get("a"));
       starting.push(() => command.includes(" --spare") ? machine.says("this node is a spare") : machine.ready());
       if (shown === "") continue;
       await waitForNodes();
@@ -50,9 +49,13 @@ export async function runOnMachines(examples: readonly Example[], cluster: RealC
   await waitForNodes();
 }
 
-function startNode(machine: Machine, command: string): void {
+function startNode(machine: Machine, command: string, first: Machine): void {
   const [, secretFile] = /--secret-file (\S+)/.exec(command) ?? [];
-  if (secretFile !== undefined) Deno.writeTextFileSync(`${machine.disk}/${secretFile}`, `${"5e".repeat(20)}\n`);
+  if (secretFile !== undefined) {
+    const original = `${first.disk}/${secretFile}`;
+    const secret = exists(original) ? Deno.readTextFileSync(original) : `${"5e".repeat(20)}\n`;
+    Deno.writeTextFileSync(`${machine.disk}/${secretFile}`, secret);
+  }
   machine.start(programArguments(command)!.join(" "));
 }
 
