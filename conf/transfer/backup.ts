@@ -1,7 +1,8 @@
 /** Writes all keys of a cluster to an RDB file. The file is renamed into place once it is complete and fsynced. */
+import { type LocalFile, openLocal, scratchFolder } from "../../core/backup/scratch.ts";
 import type { Recipients } from "../../core/backup/age.ts";
 import { TransferError } from "../../core/backup/errors.ts";
-import { replaceFile, temporaryFolder } from "../../core/backup/local_files.ts";
+import { replaceFile } from "../../core/backup/local_files.ts";
 import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
 import type { Entry } from "../../protocols/redis/rdb/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
@@ -17,7 +18,7 @@ export interface BackupParts extends SourceParts {
   readonly keep: number;
   /** Valkey has to be able to load the file. */
   readonly isForValkey: boolean;
-  /** Encrypts the file. Until then, its content is in a temporary folder in `stateDir`. */
+  /** Encrypts the file. Until then, its content is in a scratch folder in `stateDir`. */
   readonly recipients: Recipients | undefined;
   readonly stateDir: string;
   /** Replaces the reading of a Redis cluster. */
@@ -28,7 +29,7 @@ export interface BackupParts extends SourceParts {
 const SNAPSHOT_ATTEMPTS = 2;
 
 /** Writes all keys to `file`. It may create `folder` for temporary files. */
-export type WriteKeys = (file: Deno.FsFile, folder: string, parts: BackupParts) => Promise<RdbWriter>;
+export type WriteKeys = (file: LocalFile, folder: string, parts: BackupParts) => Promise<RdbWriter>;
 
 /** Returns the number of keys. */
 export function writeBackup(path: string, parts: BackupParts): Promise<number> {
@@ -41,7 +42,7 @@ export function writeBackup(path: string, parts: BackupParts): Promise<number> {
   });
 }
 
-async function writePlain(file: Deno.FsFile, path: string, parts: BackupParts): Promise<number> {
+async function writePlain(file: LocalFile, path: string, parts: BackupParts): Promise<number> {
   const folder = `${path}.partial-keys`;
   const writer = await (parts.writeKeys ?? writeKeys)(file, folder, parts)
     .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
@@ -49,10 +50,10 @@ async function writePlain(file: Deno.FsFile, path: string, parts: BackupParts): 
   return writer.keys;
 }
 
-/** An RDB file's header is known only at its end, so it can't be encrypted while it is written. */
+/** An RDB file's header is known only at its end, so age can't encrypt it while it is written. */
 async function writeEncrypted(file: Deno.FsFile, recipients: Recipients, parts: BackupParts): Promise<number> {
-  const path = `${await temporaryFolder(parts.stateDir)}/plain.rdb`;
-  using plain = await Deno.open(path, { createNew: true, read: true, write: true, mode: 0o600 });
+  const path = `${await scratchFolder(parts.stateDir)}/backup.rdb`;
+  using plain = openLocal(path, "create");
   // Without a name, it doesn't outlast a crash. Windows can't delete an open file.
   if (Deno.build.os !== "windows") await Deno.remove(path);
   const keys = await writePlain(plain, path, parts);
@@ -62,7 +63,7 @@ async function writeEncrypted(file: Deno.FsFile, recipients: Recipients, parts: 
   return keys;
 }
 
-async function writeKeys(file: Deno.FsFile, folder: string, parts: BackupParts): Promise<RdbWriter> {
+async function writeKeys(file: LocalFile, folder: string, parts: BackupParts): Promise<RdbWriter> {
   const { client, progress, whileComplete } = parts;
   const write = async (source: AsyncIterable<readonly Entry[]>) => {
     await file.truncate();

@@ -1,5 +1,6 @@
 /** The two ways in which a backup reads all keys of a cluster, each key once. */
 import { crc32 } from "node:zlib";
+import { appendLocal, readLocal } from "../../core/backup/scratch.ts";
 import { TransferError } from "../../core/backup/errors.ts";
 import { duration } from "../../core/lib/amounts.ts";
 import { ByteWriter, decodeLatin1 } from "../../core/lib/bytes.ts";
@@ -126,10 +127,7 @@ export class NameList {
   }
   flush(): void {
     for (const [i, buffer] of this.#buffers.entries()) {
-      Deno.writeFileSync(`${this.#prefix}-${i}`, buffer.bytes.subarray(0, buffer.length), {
-        append: true,
-        mode: 0o600,
-      });
+      appendLocal(`${this.#prefix}-${i}`, buffer.bytes.subarray(0, buffer.length));
       buffer.reset();
     }
     this.#bytes = 0;
@@ -137,7 +135,7 @@ export class NameList {
   /** Yields each name once. */
   *groups(): Generator<Uint8Array[]> {
     for (const i of this.#buffers.keys()) {
-      const reader = new PayloadReader(Deno.readFileSync(`${this.#prefix}-${i}`));
+      const reader = new PayloadReader(readLocal(`${this.#prefix}-${i}`));
       const keys = new Map<string, Uint8Array>();
       while (reader.offset < reader.bytes.length) {
         const key = reader.string();

@@ -4,6 +4,7 @@ import type { Decrypter } from "age-encryption";
 import { ByteWriter, decodeLatin1, NO_BYTES } from "../lib/bytes.ts";
 import { messageOf } from "../system/logger.ts";
 import { isSystemError, TransferError } from "./errors.ts";
+import type { LocalFile } from "./scratch.ts";
 import { writeAll } from "./write_all.ts";
 
 const MAGIC = "age-encryption.org/v1\n";
@@ -18,7 +19,7 @@ export async function isEncrypted(path: string): Promise<boolean> {
   using file = await Deno.open(path);
   return decodeLatin1(await readUpTo(file, new Uint8Array(MAGIC.length))) === MAGIC;
 }
-async function readUpTo(file: Deno.FsFile, buffer: Uint8Array): Promise<Uint8Array> {
+async function readUpTo(file: LocalFile, buffer: Uint8Array): Promise<Uint8Array> {
   let filled = 0;
   for (let count; filled < buffer.length && (count = await file.read(buffer.subarray(filled))) !== null;) {
     filled += count;
@@ -59,8 +60,9 @@ export class Recipients {
     return new Recipients(library, keys);
   }
 
-  /** `note` stays readable without a key. The result is in the memory of `out`, which must be empty. */
-  async encrypt(plain: Uint8Array, note?: Uint8Array, out: ByteWriter = new ByteWriter()): Promise<Uint8Array> {
+  /** `note` stays readable without a key. */
+  async encrypt(plain: Uint8Array, note?: Uint8Array): Promise<Uint8Array> {
+    const out = new ByteWriter();
     // Each chunk gets a tag, and the header is usually smaller than a chunk.
     out.reserve(plain.length + TAG_BYTES * Math.ceil(plain.length / CHUNK_BYTES) + CHUNK_BYTES);
     function* chunks() {
@@ -70,7 +72,7 @@ export class Recipients {
     return out.bytes.subarray(0, out.length);
   }
   /** Needs only the memory of a few chunks. */
-  async encryptFile(source: Deno.FsFile, target: Deno.FsFile): Promise<void> {
+  async encryptFile(source: LocalFile, target: Deno.FsFile): Promise<void> {
     await source.seek(0, Deno.SeekMode.Start);
     async function* chunks() {
       for (let chunk; (chunk = await readUpTo(source, new Uint8Array(CHUNK_BYTES))).length > 0;) yield chunk;

@@ -34,10 +34,10 @@ export async function replaceFile<T>(path: string, write: (file: Deno.FsFile) =>
 }
 
 /** Returns the path of a new folder in `parent`, which is deleted when the process exits. */
-export async function temporaryFolder(parent: string): Promise<string> {
+export async function temporaryFolder(parent: string, mark = ""): Promise<string> {
   try {
     await Deno.mkdir(parent, { recursive: true });
-    const path = await Deno.makeTempDir({ dir: parent, prefix: "dynomite-temporary-" });
+    const path = await Deno.makeTempDir({ dir: parent, prefix: `dynomite-temporary-${mark}` });
     addEventListener("unload", () => Deno.removeSync(path, { recursive: true }));
     return path;
   } catch (error) {

@@ -1,10 +1,13 @@
 /** Encrypted single backups and archives, and their agreement with the program `age`. */
 import { randomBytes } from "node:crypto";
-import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes } from "@std/assert";
+import { gunzipSync } from "node:zlib";
+import { assert, assertEquals, assertMatch, assertRejects, assertStringIncludes, assertThrows } from "@std/assert";
 import { generateHybridIdentity, generateX25519Identity, identityToRecipient } from "age-encryption";
 import { Identities, Recipients } from "../../core/backup/age.ts";
 import { EncryptedStore, parseName } from "../../core/backup/archive/encrypted_store.ts";
 import { BadObject, pack, readObject, summarize, unpack, writeRecord } from "../../core/backup/archive/format.ts";
+import { OpenSegment } from "../../core/backup/archive/open_segment.ts";
+import { Outbox } from "../../core/backup/archive/outbox.ts";
 import { FolderStore } from "../../core/backup/stores/folder_store.ts";
 import { ByteWriter, encode } from "../../core/lib/bytes.ts";
 import stored from "../fixtures/encrypted_objects.json" with { type: "json" };
@@ -13,6 +16,7 @@ import { ownCommand, runProgram } from "../support/program.ts";
 import { testWith } from "../support/real_servers.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode } from "../support/test_node.ts";
+import { until } from "../support/until.ts";
 import { assertData, dataOf, fill, Folder, samples, statsOf, untilStored } from "../support/transfers.ts";
 
 /** Writes the private key to a file, and returns the public one. */
@@ -185,4 +189,64 @@ Deno.test("an archive becomes encrypted, changes its key, and is continued witho
     await folder.output("restore", "archive", "--check", "--json", "--identity=first"),
   );
   assertEquals([periods.length, problems], [1, []]);
+});
+
+/** The content of all files in a folder and its subfolders, in Latin-1. Files can vanish meanwhile. */
+function contentOf(path: string): string {
+  try {
+    if (Deno.statSync(path).isFile) return new TextDecoder("latin1").decode(Deno.readFileSync(path));
+    return [...Deno.readDirSync(path)].map(({ name }) => contentOf(`${path}/${name}`)).join("");
+  } catch (error) {
+    if (error instanceof Deno.errors.NotFound) return "";
+    throw error;
+  }
+}
+
+Deno.test("an encrypted backup or its restore that is killed leaves no readable data in --state-dir", async () => {
+  await using folder = new Folder();
+  await using node = await startEmbeddedNode();
+  using client = await RespClient.connect(node.port);
+  await fill(client, Array.from({ length: 2000 }, (_, i) => ["SET", `private:${i}`, `private-${i}`]));
+  const recipient = `--recipient=${await makeKey(folder, "key")}`;
+  await folder.output("backup", "a", recipient, "--scan", ...statsOf(node));
+  for (const args of [["backup", "b", recipient, "--scan"], ["restore", "a", "--identity=key", "--exact"]]) {
+    const state = `${folder.path}/${args[0]}`;
+    await using command = folder.start(...args, "--max-rate=500", `--state-dir=${state}`, ...statsOf(node));
+    await until("it has written temporary files", () => contentOf(state).length > 20_000);
+    await command.stop("SIGKILL");
+    assert(contentOf(state).length > 20_000 && !contentOf(state).includes("private"), args[0]);
+  }
+});
+
+Deno.test("Outbox with recipients has no readable data, and its objects outlast a restart", async () => {
+  await using folder = new Folder();
+  const recipients = await Recipients.of([await makeKey(folder, "key")]);
+  const [path, files] = [`${folder.path}/outbox`, new FolderStore(folder.path)];
+  const open = async () =>
+    (await Outbox.open(path, { bytesMax: 2 ** 20, recipients, notice() {}, signal: new AbortController().signal }))!;
+  const body = encode("private");
+  {
+    using outbox = await open();
+    const source = { datacenter: "dc1", nodes: [] };
+    const segment = new OpenSegment({ type: "tip", id: "0", time: 1, cursor: "1", source }, outbox);
+    segment.add({ type: "changes", time: 2, cursor: "2", deletions: 0, body });
+    await segment.seal();
+    segment.add({ type: "changes", time: 3, cursor: "3", deletions: 0, body });
+    segment.add({ type: "changes", time: 4, cursor: "4", deletions: 0, body: encode("") });
+  }
+  using outbox = await open();
+  const name = outbox.find()!;
+  assert(!contentOf(path).includes("private"));
+  assertThrows(() => gunzipSync(Deno.readFileSync(`${path}/${name}`)));
+  assertEquals(outbox.readJournal().map((record) => "cursor" in record && record.cursor), ["2"]);
+
+  const { bytes, summary } = (await outbox.read(name))!;
+  const agent = new EncryptedStore(files, { role: "agent", recipients });
+  for (let attempt = 0; attempt < 2; attempt++) await agent.put(name, bytes, summary);
+  const identities = await Identities.of(await Deno.readTextFile(`${folder.path}/key`), "key");
+  const reader = new EncryptedStore(files, { role: "reader", identities });
+  await reader.list();
+  assertEquals([...(await readObject(reader, name)).find(({ type }) => type === "changes")!.body], [...body]);
+  await Deno.writeFile(`${path}/${name}`, bytes.subarray(0, -1));
+  assertEquals(await outbox.read(name), undefined);
 });

@@ -79,7 +79,12 @@ export async function follow(given: Partial<FollowFlags>): Promise<number> {
     onRetry: notice,
   });
   const folder = `${stateDir}/dynomite-backup-${createHash("sha256").update(identity).digest("hex").slice(0, 12)}`;
-  using outbox = await Outbox.open(folder, { bytesMax: spoolSize, notice, signal: stop.signal });
+  using outbox = await Outbox.open(folder, {
+    bytesMax: spoolSize,
+    recipients: store.recipients,
+    notice,
+    signal: stop.signal,
+  });
   if (outbox === undefined) return 0;
   await new BackupAgent({
     ...{ store, outbox, intervalMs, retainMs, recheckMs, notice, stop },

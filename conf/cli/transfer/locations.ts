@@ -1,4 +1,5 @@
 /** The places that backup and restore accept besides local files, which are folders and buckets, and their keys. */
+import { scratchFolder, sizeOfLocal } from "../../../core/backup/scratch.ts";
 import { Identities, isEncrypted, needsKey, Recipients } from "../../../core/backup/age.ts";
 import { type ArchiveKeys, EncryptedStore } from "../../../core/backup/archive/encrypted_store.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
@@ -10,7 +11,7 @@ import { describeReadError } from "../../../core/system/read_error.ts";
 import { isUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
 import { oneOf } from "../../options/value_types.ts";
 import { type SourceFile } from "../../transfer/files/file_import.ts";
-import { writePlainCopy } from "../../transfer/files/plain_copy.ts";
+import { writePlain } from "../../transfer/files/plain_copy.ts";
 import { S3File } from "../../transfer/s3_file.ts";
 import { readFlagFile } from "../shared/arguments.ts";
 import { FlagError, type FlagRow, refuseFlags, textArgument } from "../shared/getopt.ts";
@@ -69,14 +70,15 @@ async function readIdentities({ identityFile: path }: Partial<LocationFlags>): P
   return path === undefined ? undefined : await Identities.of((await readFlagFile(path))!, path);
 }
 
-/** Returns a decrypted copy of a single backup, or the file itself if it isn't encrypted. */
+/** Returns a copy of a single backup that this process can read, or the file itself if it isn't encrypted. */
 export async function decrypted(file: SourceFile, given: Partial<LocationFlags>): Promise<SourceFile> {
   if (!await isEncrypted(file.path)) return file;
   const identities = await readIdentities(given);
   if (identities === undefined) throw needsKey(file.name);
   const chunks = identities.decrypt(file.name, (await Deno.open(file.path)).readable);
-  const path = await writePlainCopy(file.name, chunks, given.stateDir ?? ".");
-  return { ...file, path, size: (await Deno.stat(path)).size };
+  const path = `${await scratchFolder(given.stateDir ?? ".")}/backup.rdb`;
+  await writePlain(file.name, chunks, path);
+  return { ...file, path, size: sizeOfLocal(path) };
 }
 
 /** Returns undefined for a local path. */

@@ -1,5 +1,6 @@
 /** `dynomite restore`, from a single backup or from the archive of a continuous one. */
 import { dirname } from "node:path";
+import { scratchFolder, sizeOfLocal } from "../../../core/backup/scratch.ts";
 import { parseName } from "../../../core/backup/archive/encrypted_store.ts";
 import type { Flush } from "../../../core/backup/archive/events.ts";
 import { timeOf } from "../../../core/backup/archive/format.ts";
@@ -228,7 +229,7 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
   if (isLatestFlush && output !== undefined) {
     notice(`the archive ends at ${formatTime(catalog.newest!.to)}; --output doesn't ask the cluster for later flushes`);
   }
-  const folder = await temporaryFolder(stateDir);
+  const folder = await scratchFolder(stateDir);
   const path = output ?? `${folder}/moment.rdb`;
   const build = async (progress: Job["progress"]) => {
     const parts = { store, folder, progress, isForValkey: given.forValkey === true };
@@ -257,7 +258,7 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
       // The order of the keys can differ from that of an interrupted run.
       if (job.state !== undefined) job.state.saved.fileKeys = 0;
       return {
-        content: await readContent(await findFiles(path, folder), job),
+        content: await readContent([{ name: path, path, size: sizeOfLocal(path), modifiedAt: undefined }], job),
         // The keys may need a setting, such as maxmemory.
         beforeWriting: () => plan.restoreSettings(),
         afterWriting: () => plan.restoreUsers(),

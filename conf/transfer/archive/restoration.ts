@@ -1,4 +1,6 @@
 /** Builds the RDB file of one moment of an archive. It reads and checks every object that the moment needs. */
+import { type LocalFile, openLocal, readLocal, viewOf } from "../../../core/backup/scratch.ts";
+import { writeAll } from "../../../core/backup/write_all.ts";
 import { Catalog, describeLastGood, type Plan } from "../../../core/backup/archive/catalog.ts";
 import { explainGap, findFlushes, type Flush, gapsOf } from "../../../core/backup/archive/events.ts";
 import {
@@ -116,7 +118,7 @@ export async function restoreTo(
 ): Promise<Restored> {
   for (let plan = catalog.plan(moment.time, moment.flush?.segment);;) {
     try {
-      return await replaceFile(path, (file) => writeState(file, plan!, moment, parts));
+      return await replaceFile(path, (file) => writeState(viewOf(path, file), plan!, moment, parts));
     } catch (error) {
       if (!(error instanceof BadObject)) throw error;
       catalog = catalog.without(error.object);
@@ -127,7 +129,7 @@ export async function restoreTo(
   }
 }
 
-async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: RestorationParts): Promise<Restored> {
+async function writeState(file: LocalFile, plan: Plan, moment: Moment, parts: RestorationParts): Promise<Restored> {
   const { store, selection, progress, folder } = parts;
   const replay = new ChangeReplay(selection);
   const names = plan.segments.map(({ name }) => name);
@@ -159,7 +161,8 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
       commands += count;
       progress.add(count, body.length);
     }
-    await Deno.writeFile(`${folder}/${name}`, bytes!, { mode: 0o600 });
+    using copy = openLocal(`${folder}/${name}`, "create");
+    writeAll(copy, bytes!);
   }
 
   const writer = new RdbWriter(file, parts.isForValkey, time, true);
@@ -174,7 +177,7 @@ async function writeState(file: Deno.FsFile, plan: Plan, moment: Moment, parts: 
   }
   progress.begin("replaying changes", commands);
   for (const name of names) {
-    const bytes = await Deno.readFile(`${folder}/${name}`);
+    const bytes = readLocal(`${folder}/${name}`);
     for (const { body, since } of changesOf(name, bytes)) progress.add(replay.apply(body, since), body.length);
     await Deno.remove(`${folder}/${name}`);
   }

@@ -1,4 +1,5 @@
 /** Reads files of commands: append-only files with their manifest, and the input of `redis-cli --pipe`. */
+import { openLocal } from "../../../core/backup/scratch.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { decode, encode, LF } from "../../../core/lib/bytes.ts";
 import { BadResp, elementsOf, RespParser } from "../../../protocols/redis/wire/client/resp.ts";
@@ -36,7 +37,7 @@ function splitLine(line: Uint8Array): Uint8Array[] | undefined {
 /** Describes a position as `commands.txt, line 2, byte 10`. A file that begins with RDB has no lines. */
 export async function describePosition({ path, name, start }: CommandFile, position: number): Promise<string> {
   if (start > 0) return `${name}, byte ${position}`;
-  using file = await Deno.open(path);
+  using file = openLocal(path);
   let line = 1;
   for (const input = new Input(file); input.position < position && await input.fill();) {
     const bytes = input.take(position - input.position);
@@ -54,7 +55,7 @@ export async function* readCommands(
   onIncomplete: (position: number) => void,
 ): AsyncGenerator<FileCommand[]> {
   const { path, start } = source;
-  using file = await Deno.open(path);
+  using file = openLocal(path);
   await file.seek(start, Deno.SeekMode.Start);
   const input = new Input(file, start);
   const parser = new RespParser(input);

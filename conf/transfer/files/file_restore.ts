@@ -3,7 +3,7 @@
  * the selected keys of the cluster that the file lacks, or has only with an expiry time that has passed.
  */
 import { describeKey, isSystemError, TransferError } from "../../../core/backup/errors.ts";
-import { temporaryFolder } from "../../../core/backup/local_files.ts";
+import { scratchFolder } from "../../../core/backup/scratch.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { amount, count } from "../../../core/lib/amounts.ts";
 import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
@@ -56,7 +56,7 @@ class ExtraKeys {
       if (!selection.hasDatabase(database)) continue;
       for await (const keys of scanKeys(client, database, selection.pattern)) {
         if (keys.length === 0) continue;
-        extra.#names ??= new NameFiles(await temporaryFolder(stateDir));
+        extra.#names ??= new NameFiles(await scratchFolder(stateDir));
         extra.#names.add(keys.map((key) => idOf(database, key)));
         progress.add(keys.length, 0);
       }

@@ -1,6 +1,7 @@
 /** An import reads its input several times. So it first copies a pipe, or a gzip or UTF-16 file, to a plain file. */
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
+import { openLocal } from "../../../core/backup/scratch.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { concatBytes, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
@@ -26,9 +27,13 @@ export async function writePlainCopy(name: string, source: Chunks, folder: strin
   await Deno.mkdir(folder, { recursive: true });
   const path = await Deno.makeTempFile({ dir: folder, prefix: "dynomite-source-" });
   addEventListener("unload", () => Deno.removeSync(path));
-  using file = await Deno.open(path, { write: true });
-  for await (const chunk of inUtf8(name, decompressed(name, source))) writeAll(file, chunk);
+  await writePlain(name, source, path);
   return path;
+}
+
+export async function writePlain(name: string, source: Chunks, path: string): Promise<void> {
+  using file = openLocal(path, "create");
+  for await (const chunk of inUtf8(name, decompressed(name, source))) writeAll(file, chunk);
 }
 
 async function* decompressed(name: string, source: Chunks): Chunks {

@@ -1,4 +1,5 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
+import { openLocal } from "../../../core/backup/scratch.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { equalBytes } from "../../../core/lib/bytes.ts";
 import { crc64 } from "../../../protocols/redis/rdb/crc64.ts";
@@ -15,7 +16,7 @@ import type { Job } from "../job.ts";
 import type { Selection } from "../keys.ts";
 
 export async function isRdbFile(path: string): Promise<boolean> {
-  using file = await Deno.open(path);
+  using file = openLocal(path);
   const input = new Input(file);
   await input.need(HEADER_BYTES);
   return versionOfFile(input.unread) !== undefined;
@@ -68,7 +69,7 @@ export class RdbFile {
   }
 
   async *#read(selection: Selection, checksum?: Uint8Array): AsyncGenerator<Entry[]> {
-    using file = await Deno.open(this.path);
+    using file = openLocal(this.path);
     const input = new Input(file);
     const fail = (reason: string) => new TransferError(`${this.name}: ${reason}`);
     const incomplete = () => fail(`the file is incomplete: it ends within the record at byte ${input.position}`);

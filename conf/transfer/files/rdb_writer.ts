@@ -1,3 +1,4 @@
+import type { LocalFile } from "../../../core/backup/scratch.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { RdbEncoder } from "../../../protocols/redis/feed/snapshots/rdb_encoder.ts";
@@ -9,11 +10,11 @@ import { Input } from "../../../protocols/redis/wire/input.ts";
 /** Writes an RDB file to an empty file that is also open for reading. */
 export class RdbWriter {
   keys = 0;
-  readonly #file: Deno.FsFile;
+  readonly #file: LocalFile;
   readonly #out = new ByteWriter();
   readonly #encoder: RdbEncoder;
 
-  constructor(file: Deno.FsFile, isForValkey: boolean, time: number, isLossless = false) {
+  constructor(file: LocalFile, isForValkey: boolean, time: number, isLossless = false) {
     this.#encoder = new RdbEncoder(isForValkey, isLossless);
     this.#file = file;
     const out = this.#out;

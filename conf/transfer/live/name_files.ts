@@ -4,6 +4,9 @@
  *
  * A line is a JSON array: `["add", ...names]`, `["remove", ...names]`, or `["stale"]` for all earlier names.
  */
+import { appendLocal, openLocal, readLocal, sizeOfLocal } from "../../../core/backup/scratch.ts";
+import { writeAll } from "../../../core/backup/write_all.ts";
+import { decode, encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { sleep } from "../../../core/system/clock.ts";
 
 const PARTS = 64;
@@ -22,8 +25,8 @@ export class NameFiles {
     this.#rewriteBytesMin = rewriteBytesMin;
     this.#files = Array.from({ length: PARTS }, (_, part) => {
       const path = `${folder}/${part}`;
-      using file = Deno.openSync(path, { create: true, append: true, mode: 0o600 });
-      const bytes = file.statSync().size;
+      appendLocal(path, NO_BYTES);
+      const bytes = sizeOfLocal(path);
       // The limits differ, so that the files aren't all rewritten at once.
       return { path, bytes, rewriteAt: rewriteBytesMin * (1 + part / PARTS) };
     });
@@ -52,11 +55,14 @@ export class NameFiles {
 
   #append(part: number, line: Line): void {
     const [file, text] = [this.#files[part]!, format(line)];
-    Deno.writeTextFileSync(file.path, text, { append: true });
+    appendLocal(file.path, encode(text));
     if ((file.bytes += text.length) < file.rewriteAt) return;
     const { stale, fresh } = readPart(file.path);
     const whole = format(["add", ...stale]) + format(["stale"]) + format(["add", ...fresh]);
-    Deno.writeTextFileSync(`${file.path}.new`, whole, { mode: 0o600 });
+    {
+      using next = openLocal(`${file.path}.new`, "create");
+      writeAll(next, encode(whole));
+    }
     Deno.renameSync(`${file.path}.new`, file.path);
     file.bytes = whole.length;
     file.rewriteAt = Math.max(this.#rewriteBytesMin, 2 * whole.length);
@@ -80,7 +86,7 @@ function readPart(path: string): Part {
   /** The number of `stale` lines before each name. */
   const ages = new Map<string, number>();
   let age = 0;
-  for (const text of Deno.readTextFileSync(path).split("\n")) {
+  for (const text of decode(readLocal(path)).split("\n")) {
     const [kind, ...names] = parse(text);
     if (kind === "stale") age++;
     else if (kind === "add") names.forEach((name) => ages.set(name, age));

@@ -5,9 +5,11 @@
  *
  * The backup agent has no private key. It finds damage by the checksum, and resumes from the file's note, which is the
  * object's summary. The checksum has to be in the name, because no part of an age file can depend on all the others.
+ *
+ * An object that waits for its upload is already encrypted. It is _sealed_: `KEYS-CHECKSUM`, and then the age file.
  */
 import { crc32 } from "node:zlib";
-import { ByteWriter } from "../../lib/bytes.ts";
+import { ByteWriter, concatBytes, decodeLatin1, encode } from "../../lib/bytes.ts";
 import { type Identities, needsKey, readNote, type Recipients } from "../age.ts";
 import { TransferError } from "../errors.ts";
 import type { Store } from "../stores/store.ts";
@@ -24,6 +26,23 @@ export function parseName(stored: string): { name: string; keys?: string | undef
   return { name, keys, checksum };
 }
 
+const LABEL_BYTES = 17;
+
+/** Returns undefined unless the bytes are a sealed object. */
+export function parseSealed(
+  bytes: Uint8Array,
+): { label: string; file: Uint8Array; isIntact: () => boolean } | undefined {
+  const [label, file] = [decodeLatin1(bytes.subarray(0, LABEL_BYTES)), bytes.subarray(LABEL_BYTES)];
+  if (!/^[\da-f]{8}-[\da-f]{8}$/.test(label)) return undefined;
+  return { label, file, isIntact: () => label.endsWith(checksumOf(file)) };
+}
+
+/** Encrypts an object, and keeps its summary readable. */
+export async function seal(bytes: Uint8Array, summary: Uint8Array, recipients: Recipients): Promise<Uint8Array> {
+  const file = await recipients.encrypt(bytes, summary);
+  return concatBytes(encode(`${recipients.id}-${checksumOf(file)}`), file);
+}
+
 /** Only objects that it has listed or stored can be read, unless they aren't encrypted. */
 export class EncryptedStore implements Store {
   readonly name: string;
@@ -31,8 +50,6 @@ export class EncryptedStore implements Store {
   readonly #keys: ArchiveKeys;
   /** The stored names of the encrypted objects. A repeated upload can leave several copies. */
   #copies = new Map<string, readonly string[]>();
-  /** The memory of the last encrypted object, which is reused. Uploads don't overlap. */
-  readonly #file = new ByteWriter();
 
   constructor(store: Store, keys: ArchiveKeys) {
     this.name = store.name;
@@ -40,12 +57,12 @@ export class EncryptedStore implements Store {
     this.#keys = keys;
   }
 
-  get #recipients(): Recipients | undefined {
+  get recipients(): Recipients | undefined {
     return this.#keys.role === "agent" ? this.#keys.recipients : undefined;
   }
   /** True if the object can't be read with the keys that new objects get. */
   hasOtherKeys(name: string): boolean {
-    return !this.#copiesOf(name).some((copy) => parseName(copy).keys === this.#recipients?.id);
+    return !this.#copiesOf(name).some((copy) => parseName(copy).keys === this.recipients?.id);
   }
   #copiesOf(name: string): readonly string[] {
     return this.#copies.get(name) ?? [name];
@@ -55,21 +72,23 @@ export class EncryptedStore implements Store {
     const all = Map.groupBy(await this.#store.list(), (stored) => parseName(stored).name);
     this.#copies = new Map(all.entries().filter(([name, copies]) => copies.some((copy) => copy !== name)));
     // A forgotten flag must not put readable data into an encrypted archive.
-    if (this.#keys.role === "agent" && this.#recipients === undefined && this.#copies.size > 0) {
+    if (this.#keys.role === "agent" && this.recipients === undefined && this.#copies.size > 0) {
       throw new TransferError(`${this.name} is encrypted; add --recipient, or use another folder or prefix`);
     }
     return [...all.keys()];
   }
 
+  /** A sealed object stays encrypted for the recipients that it has. */
   async put(name: string, bytes: Uint8Array, summary: Uint8Array = summarize(name, [])): Promise<void> {
-    const recipients = this.#recipients;
-    if (recipients === undefined) return await this.#store.put(name, bytes);
-    this.#file.reset();
-    const file = await recipients.encrypt(bytes, summary, this.#file);
-    const stored = `${name}.${recipients.id}-${checksumOf(file)}.age`;
-    await this.#store.put(stored, file);
+    const { recipients } = this;
+    const sealed = parseSealed(bytes) ?? (recipients && parseSealed(await seal(bytes, summary, recipients)));
+    if (sealed === undefined) return await this.#store.put(name, bytes);
+    const stored = `${name}.${sealed.label}.age`;
+    await this.#store.put(stored, sealed.file);
     // The copy of a failed attempt is of no use. If it can't be deleted now, retention does that.
-    for (const copy of this.#copies.get(name) ?? []) await this.#store.remove(copy).catch(() => {});
+    for (const copy of this.#copies.get(name) ?? []) {
+      if (copy !== stored) await this.#store.remove(copy).catch(() => {});
+    }
     this.#copies.set(name, [stored]);
   }
 

@@ -1,4 +1,4 @@
-/** The segment that the backup agent is filling. Its records are also in the journal, so a crash loses none of them. */
+/** The segment that the backup agent is filling. Its records are also in the journal, from which a restart resumes. */
 import { randomBytes } from "node:crypto";
 import { ByteWriter } from "../../lib/bytes.ts";
 import { type ArchiveRecord, segmentName, type Tip, writeRecord } from "./format.ts";
@@ -49,7 +49,8 @@ export class OpenSegment {
       this.#deletions += record.deletions;
     }
     writeRecord(record, out, record.body);
-    this.#outbox.writeJournal(offset, out.bytes.subarray(offset, out.length));
+    const hasData = record.body.length > 0 || record.type === "setup";
+    this.#outbox.writeJournal(offset, out.bytes.subarray(offset, out.length), hasData);
   }
 
   /** Moves the segment to the outbox, and begins the next one. */

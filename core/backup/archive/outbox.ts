@@ -1,6 +1,8 @@
 /**
  * The backup agent's local folder: the objects that wait for their upload, and a journal of the open segment. Both survive a
  * crash of the process. Nothing is fsynced: after a power failure, checksums show what is lost, which leaves a gap.
+ *
+ * With recipients, the folder has no readable data: objects are sealed, and the journal ends before the first data.
  */
 import { crc32 } from "node:zlib";
 import { bytes as formatSize } from "../../lib/amounts.ts";
@@ -8,9 +10,11 @@ import { concatBytes } from "../../lib/bytes.ts";
 import { sleep } from "../../system/clock.ts";
 import { tryLock } from "../../system/file_lock.ts";
 import { messageOf } from "../../system/logger.ts";
+import { readNote, type Recipients } from "../age.ts";
 import { isSystemError, TransferError } from "../errors.ts";
 import { unlessMissing } from "../local_files.ts";
 import { writeAll } from "../write_all.ts";
+import { parseSealed, seal } from "./encrypted_store.ts";
 import {
   type ArchiveRecord,
   END_OF_RECORDS,
@@ -28,6 +32,7 @@ const BLOCK_BYTES = 4096;
 
 interface OutboxOptions {
   readonly bytesMax: number;
+  readonly recipients?: Recipients | undefined;
   readonly notice: (text: string) => void;
   readonly signal: AbortSignal;
 }
@@ -41,7 +46,7 @@ interface Written {
 export class Outbox implements Disposable {
   readonly #options: OutboxOptions;
   readonly #journal: Deno.FsFile;
-  /** A write to the journal has failed, so later records must not follow. */
+  /** The journal lacks a record, so later records must not follow. */
   #isJournalCut = false;
   /** The waiting objects, oldest first. */
   readonly #objects = new Map<string, { readonly bytes: number; readonly written: Written | undefined }>();
@@ -81,13 +86,14 @@ export class Outbox implements Disposable {
 
   /** Waits while the folder or its disk is full. */
   async add(name: string, records: Uint8Array): Promise<void> {
-    const { notice, signal } = this.#options;
-    const bytes = pack(name, records);
+    const { notice, signal, recipients } = this.#options;
+    const [packed, summary] = [pack(name, records), summarize(name, readRecords(records).records)];
+    const bytes = recipients === undefined ? packed : await seal(packed, summary, recipients);
     for (let problem; (problem = this.#write(name, bytes)) !== undefined; await sleep(POLL_MS)) {
       if (signal.aborted) throw new TransferError(problem);
       notice(`${problem}; not reading changes until there is room`);
     }
-    this.#note(name, bytes.length, { checksum: crc32(bytes), summary: summarize(name, readRecords(records).records) });
+    this.#note(name, bytes.length, { checksum: crc32(bytes), summary });
   }
   #write(name: string, bytes: Uint8Array): string | undefined {
     const { bytesMax, signal } = this.#options;
@@ -113,6 +119,8 @@ export class Outbox implements Disposable {
     if (written !== undefined) {
       return crc32(bytes) === written.checksum ? { bytes, summary: written.summary } : undefined;
     }
+    const sealed = parseSealed(bytes);
+    if (sealed !== undefined) return sealed.isIntact() ? { bytes, summary: readNote(sealed.file)! } : undefined;
     try {
       return { bytes, summary: summarize(name, unpack(name, bytes)) };
     } catch (error) {
@@ -132,7 +140,8 @@ export class Outbox implements Disposable {
     return readRecords(bytes).records;
   }
   /** Replaces the journal from `offset` on. A failure only makes a restart resume from an earlier cursor. */
-  writeJournal(offset: number, records: Uint8Array): void {
+  writeJournal(offset: number, records: Uint8Array, hasData = false): void {
+    this.#isJournalCut ||= hasData && this.#options.recipients !== undefined;
     if (this.#isJournalCut && offset > 0) return;
     try {
       // The first record says where to resume. It is overwritten in place, so a crash leaves the old or the new one.
