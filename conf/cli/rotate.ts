@@ -22,7 +22,7 @@ export const rotate: Command<CommonArguments & { force: true }> = {
   timeoutMs: CHANGE_TIMEOUT_MS,
   flags: [forceFlag],
   details: "FILE contains the new value; - is standard input. Run the command on a node's machine, with its --data. " +
-    "It exits with 1 if a node that is up doesn't confirm the change. To change the secret, all nodes must be up.",
+    "It exits with 1 if a node that is up doesn't confirm the change. To change the secret, run it on every machine, with all nodes up; it exits with 2 until the last one.",
   async run(given, client) {
     const [what, path] = given.operands as [string, string];
     const name = names.get(what);
@@ -48,6 +48,10 @@ export const rotate: Command<CommonArguments & { force: true }> = {
       await (name === "secret"
         ? changeSecret(client, conf.secret, text)
         : send(client, name, text, conf.secret, given.force));
+    if (body.lacking !== undefined) {
+      console.log(`this machine has the new secret; to finish, run the same command at ${body.lacking.join(", ")}`);
+      return 2;
+    }
     console.log(describeOutcome(`the ${what}`, body).join("\n"));
     if (name === "secret") console.log("put it in each machine's secret file or variable, and restart any spares");
     return body.unconfirmed.length === 0 ? 0 : 1;
@@ -65,11 +69,16 @@ function send(
   return client.withHeaders(writeRotation(name, value, secret), secret).getObject(path, rotationBody);
 }
 
-/** Takes the cluster through the steps of core/contracts/secrets.ts. Throws an AdminError if a node doesn't follow. */
+/**
+ * Gives the node the new secret. If all nodes have it, takes the cluster through the steps of core/contracts/secrets.ts.
+ * Throws an AdminError if a node doesn't follow.
+ */
 export async function changeSecret(client: AdminClient, current: string, wanted: string): Promise<RotationBody> {
+  // A node of 0.7 lacks the path, and sends the secret to its peers. The next request reports any other refusal.
+  await client.withHeaders(writeRotation("secret", wanted, current)).get("/offer_secret");
   for (let requests = 1, secret = current;; requests++) {
     const body = await send(client, "secret", wanted, secret);
-    if (!body.unfinished) return body;
+    if (!body.unfinished || body.lacking !== undefined) return body;
     const missing = [...body.down, ...body.unconfirmed];
     // After any step, the node accepts the new secret.
     if (missing.length === 0) secret = wanted;

@@ -3,7 +3,7 @@
  *
  *     the defaults, what the cluster has passed on, the file, earlier flags (node_file.ts), the environment, the flags
  */
-import { changedValues } from "../../core/contracts/credential.ts";
+import { changedValues } from "../../core/contracts/secrets.ts";
 import { workersFolder } from "../../core/system/data_file_names.ts";
 import { memoryLimit } from "../../core/system/deno_process.ts";
 import { messageOf } from "../../core/system/logger.ts";

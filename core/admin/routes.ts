@@ -255,6 +255,12 @@ export const routes: readonly Route[] = [
     handle: (call) => changeConfig(call, null),
   },
   {
+    path: "/offer_secret",
+    changes: true,
+    doc: "For `dynomite rotate secret`: gives this machine the new secret.",
+    handle: (call) => rotate({ ...call, args: ["secret"] }, true),
+  },
+  {
     path: "/rotate/secret",
     changes: true,
     doc: "For `dynomite rotate secret`: takes the next step of the change, if all nodes have taken the previous one.",
@@ -264,7 +270,7 @@ export const routes: readonly Route[] = [
     path: "/rotate/<requirepass|admin_token>",
     changes: true,
     doc: "Changes the value on all nodes. For `dynomite rotate`, which signs the new value with the nodes' secret.",
-    handle: rotate,
+    handle: (call) => rotate(call),
   },
   {
     path: "/upgrade/finish",

@@ -161,7 +161,13 @@ export function receiveReport(node: PeersNode, bytes: Uint8Array, start: number,
   // A node accepts settings and users only from the cluster that it belongs to.
   if (peer !== undefined && !node.logs.routing.isAgreed) node.map.join(report!.cluster);
   const answer = (rejection?: Rejection) =>
-    writeReport({ ...createOwnReport(node), credentials: undefined, grouping: undefined, rejection });
+    writeReport({
+      ...createOwnReport(node),
+      credentials: undefined,
+      secrets: undefined,
+      grouping: undefined,
+      rejection,
+    });
   if (!node.map.isForeign(report?.cluster)) {
     const rejection = report?.member &&
       node.logs.members.findRejection({ ...report, tokens: [report.token] }, report.member.address, report.member.id);

@@ -369,6 +369,8 @@ export const rotationBody = looseObject({
   unconfirmed: array(string()),
   /** For the secret: the request has to be repeated. */
   unfinished: optional(boolean()),
+  /** For the secret: the nodes that haven't been given the new one. */
+  lacking: optional(array(string())),
 });
 export type RotationBody = InferOutput<typeof rotationBody>;
 

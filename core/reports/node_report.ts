@@ -79,6 +79,8 @@ export interface NodeReport {
   readonly backupAt?: number | undefined;
   /** The changes of the credentials, with their values. Undefined if the node doesn't share them. */
   readonly credentials?: readonly Credential[] | undefined;
+  /** The fingerprints of the secrets that the node can change to. */
+  readonly secrets?: readonly string[] | undefined;
   /**
    * Groups of keys that would benefit from being kept together (node/groups/advice.ts); undefined if there are none.
    */
@@ -242,6 +244,7 @@ const report = object({
   summary: orUndefined(object({ values: record(string(), string()), unsafe: array(string()) })),
   backupAt: orUndefined(number()),
   credentials: orUndefined(credentialsSchema),
+  secrets: orUndefined(array(string())),
   repair: orUndefined(number()),
   isCutOff: orUndefined(boolean()),
   capacity: orUndefined(capacity),

@@ -152,11 +152,10 @@ testOn("the secret changes under load, and a restarted worker has the latest set
   await b.succeed("config set read_consistency=dc_safe_quorum");
   {
     await using load = new CheckedLoad([a, b, c], "word1");
-    await b.shell("echo word5-0123456789abcdef > new-secret.txt");
-    assertStringIncludes(
-      await b.succeed(/^dynomite (rotate secret .*)$/m.exec(manual)![1]!),
-      "the secret has changed at",
-    );
+    const line = /^dynomite (rotate secret .*)$/m.exec(manual)![1]!;
+    for (const node of [a, b, c]) await node.shell("echo word5-0123456789abcdef > new-secret.txt");
+    for (const node of [a, c]) assertEquals((await node.run(line)).code, 2);
+    assertStringIncludes(await b.succeed(line), "the secret has changed at");
     await restart(b);
     await b.says("remembered from earlier commands: backlog=99;");
     await load.check(b);

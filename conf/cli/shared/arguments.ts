@@ -187,7 +187,7 @@ export async function findConf({ address, confFile, data }: Partial<CommonArgume
       ...conf,
       requirepass: current("requirepass", conf.requirepass),
       adminToken: current("admin_token", conf.adminToken),
-      secret: conf.secret && secretsOf(conf.secret, remembered.credentials?.changes)[0],
+      secret: conf.secret && secretsOf(conf.secret, remembered.credentials)[0],
     };
   }
   if (data === undefined || confFile !== undefined) return conf;

@@ -1,7 +1,8 @@
 /** The options that a new node inherits from the member that it joins, unless it sets them itself. */
 import { parse } from "valibot";
 import { OWN_VERSION } from "../../../core/contracts/cluster_version.ts";
-import { changedValues, credentialsSchema } from "../../../core/contracts/credential.ts";
+import { credentialsSchema } from "../../../core/contracts/credential.ts";
+import { changedValues } from "../../../core/contracts/secrets.ts";
 import { ALL_DATABASES, COMMON_DATABASES, configuredDatabases } from "../../options/databases.ts";
 import { formatValue, layoutFields, settableFields, sourceOf, withChanges } from "../../options/cluster_options.ts";
 import type { ProgramConf } from "../../options/load.ts";
@@ -19,6 +20,8 @@ function textOf(conf: Conf, field: ConfField): string | undefined {
 /** What a member tells a new node: its configuration of the cluster's options, and the changes that override it. */
 export function sharedOptions(conf: Conf, { settings, credentials }: StoredSettings): Settings {
   const hasDatabases = conf.dataStore === "redis" && conf.datastoreDatabase === 0;
+  // The caller may have only the secret that is being replaced.
+  const { secret: _, ...changed } = changedValues(credentials);
   const fields = [
     ...layoutFields.filter((field) => field !== "databases" || hasDatabases),
     ...credentialFields,
@@ -29,7 +32,7 @@ export function sharedOptions(conf: Conf, { settings, credentials }: StoredSetti
     // The new node asks for its place with this number.
     copies: String(withChanges(conf, settings).copies),
     release: String(OWN_VERSION),
-    ...changedValues(credentials),
+    ...changed,
     ...credentials && { credentials: JSON.stringify(credentials.changes) },
     ...settings && { settings: JSON.stringify(settings) },
   };

@@ -282,7 +282,7 @@ export class JoinedNode implements RunningNode {
   async #join(secret: string): Promise<void> {
     const { conf } = this.#loaded;
     this.#needsIpv6 = await this.#machine.needsIpv6(conf.host!.host);
-    const port = await this.#machine.openPeerPort(secretsOf(secret, this.#file.credentials?.changes), {
+    const port = await this.#machine.openPeerPort(secretsOf(secret, this.#file.credentials), {
       answer: (call) => this.#answer(call),
       onMissed: (host) => void this.#onMissed(host, false),
     });
@@ -409,7 +409,7 @@ export class JoinedNode implements RunningNode {
         ...this.#file,
         write: (stored) => {
           this.#file = { ...this.#file, ...stored };
-          this.#parts.useSecrets(secretsOf(conf.secret!, stored.credentials?.changes));
+          this.#parts.useSecrets(secretsOf(conf.secret!, stored.credentials));
           // A start that fails leaves the file as it was.
           if (this.#state.name === "running") this.#write(this.#file);
         },
@@ -536,7 +536,7 @@ export class JoinedNode implements RunningNode {
   #writeSecret(): void {
     const [path, { inherited, credentials }] = [this.#secretFile, this.#file];
     if (path === undefined) return;
-    const secret = secretsOf(inherited.secret!, credentials?.changes)[0]!;
+    const secret = secretsOf(inherited.secret!, credentials)[0]!;
     if (secret !== this.#writtenSecret) this.#machine.writeSecret(path, secret);
     this.#writtenSecret = secret;
   }

@@ -22,7 +22,7 @@ import {
 import type { Clock } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 import { digestOf } from "../../contracts/precedence.ts";
-import { secretsOf } from "../../contracts/secrets.ts";
+import { fingerprintOfSecret, secretsOf } from "../../contracts/secrets.ts";
 
 export interface CredentialParts {
   readonly clock: Pick<Clock, "wall">;
@@ -32,6 +32,8 @@ export interface CredentialParts {
   /** Read and write the store. */
   get(name: CredentialName): Credential | undefined;
   put(change: Credential): void;
+  /** Stores and reports the secrets of this node. */
+  onOffered(): void;
 }
 
 const FORMER_VALUES_MAX = 100;
@@ -43,22 +45,30 @@ export class Credentials implements CredentialSharing {
   /** The proposals of this node's configuration that no other change has replaced. */
   readonly #proposed = new Map<CredentialName, Credential>();
   #configured: CredentialValues = {};
+  /** The secrets that were in use at the last offer, and the offered one. */
+  #known: readonly string[] | undefined;
 
   /** `inherited` has the credentials that the node received when it joined. */
-  constructor(inherited: CredentialValues, seen: StoredCredentials["seen"] | undefined, parts: CredentialParts) {
+  constructor(inherited: CredentialValues, stored: StoredCredentials | undefined, parts: CredentialParts) {
     this.#inherited = inherited;
     this.#parts = parts;
-    this.#seen = { ...seen };
+    this.#seen = { ...stored?.seen };
+    this.#known = stored?.secrets;
   }
 
   get all(): readonly Credential[] {
     return credentialNames.flatMap((name) => this.changeOf(name) ?? []);
   }
   get stored(): StoredCredentials {
-    return { changes: this.all, seen: { ...this.#seen } };
+    return { changes: this.all, seen: { ...this.#seen }, ...this.#known && { secrets: this.#known } };
   }
   get secrets(): readonly string[] {
-    return secretsOf(this.#configured.secret ?? "", this.all);
+    return secretsOf(this.#configured.secret ?? "", { changes: this.all, secrets: this.#known });
+  }
+  /** The fingerprints of the secrets that this node has; undefined unless one was offered, or has changed. */
+  get fingerprints(): readonly string[] | undefined {
+    if (this.#known === undefined && this.changeOf("secret") === undefined) return undefined;
+    return [...new Set([...this.secrets, ...this.#known ?? []])].map(fingerprintOfSecret);
   }
   changeOf(name: CredentialName): Credential | undefined {
     return this.#parts.get(name);
@@ -82,6 +92,10 @@ export class Credentials implements CredentialSharing {
     }
   }
 
+  offer(secret: string): void {
+    this.#known = [...new Set([...this.secrets, secret])];
+    this.#parts.onOffered();
+  }
   change(name: CredentialName, value: string): void {
     this.#proposed.delete(name);
     this.#put(name, value, Math.floor(this.#parts.clock.wall()));

@@ -156,8 +156,12 @@ testOn("status warns of unsafe values until its advice is followed", [{ data_sto
 
 testOn("nodes can restart after each step of a change of the secret", [{}, {}, {}], async (world, a, b, c) => {
   await world.until(async () => (await a.status()).length === 0, 60_000);
+  const offer = (machine: Machine) => changeSecret(machine.adminClient(), world.secret, NEW_SECRET);
+  assertEquals((await offer(c)).lacking?.toSorted(), ["10.0.0.1:8101", "10.0.0.2:8101"]);
   await c.stop();
-  await assertRejects(() => changeSecret(a.adminClient(), world.secret, NEW_SECRET), Error, "no answer from 10.0.0.3");
+  assertEquals((await offer(b)).lacking, ["10.0.0.1:8101"]);
+  assertEquals(JSON.stringify(a.volume.nodeFile).includes(NEW_SECRET), false);
+  await assertRejects(() => offer(a), Error, "no answer from 10.0.0.3");
   await restart(world, c);
   for (const secrets of [[world.secret, NEW_SECRET], [NEW_SECRET, world.secret]]) {
     // One node misses the step.
@@ -167,6 +171,8 @@ testOn("nodes can restart after each step of a change of the secret", [{}, {}, {
     world.isolate([]);
     for (const machine of [c, b, a]) await restart(world, machine);
     assertEquals(c.process!.port!.secrets, secrets);
+    const toPeers = [c.node!.settings.reported, c.process!.joined!.assignment.options];
+    assertEquals(JSON.stringify(toPeers).includes(NEW_SECRET), false);
     assertStringIncludes(await notices(b), "a change of the secret isn't finished");
   }
   assertEquals((await changeSecret(b.adminClient(), NEW_SECRET, NEW_SECRET)).changed.length, 3);

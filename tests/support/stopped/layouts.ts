@@ -98,7 +98,9 @@ const standard: Layout = {
     await cluster.write(first, [{ since: 4, writes: [`CONFIG SET requirepass ${this.password}`], reads: [] }]);
     cluster.password = this.password;
     if (cluster.release >= 6) {
-      Deno.writeTextFileSync(`${first.disk}/secret.txt`, "7f".repeat(20));
+      for (const { disk } of cluster.nodes) Deno.writeTextFileSync(`${disk}/secret.txt`, "7f".repeat(20));
+      const others = cluster.release >= 8 ? [second, third, fourth] : [];
+      for (const node of others) await node.run("rotate secret secret.txt --data node.db");
       await cluster.operate("rotate secret secret.txt");
     }
     await untilSettled(cluster);

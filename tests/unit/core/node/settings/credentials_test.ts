@@ -22,7 +22,8 @@ class Cluster {
   }
   start(index: number, requirepass: string | undefined, credentials = this.files[index]): void {
     const changes = new Map(credentials?.changes.map((change) => [change.name, change]));
-    this.nodes[index] = new Credentials({}, credentials?.seen, {
+    this.nodes[index] = new Credentials({}, credentials, {
+      onOffered() {},
       clock: { wall: () => this.#now += 1000 },
       logger: silentLogger,
       userChangedAt: () => 0,
@@ -117,6 +118,7 @@ function startNode(configured: CredentialValues = { requirepass: "a" }, inherite
     userChangedAt: () => 0,
     get: (name) => changes.get(name),
     put: (change) => changes.set(change.name, change),
+    onOffered() {},
   });
   credentials.configure(configured);
   return { credentials, lines: logger.lines };
