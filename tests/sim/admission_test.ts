@@ -5,6 +5,7 @@ import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { type NodeLocation, racks, SimCluster } from "../support/sim_cluster.ts";
 import { SimDisk } from "../support/sim_disk.ts";
+import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
 
 const quorum = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
 const gossip = { enableGossip: true, gossipIntervalMs: 500 };
@@ -137,4 +138,36 @@ Deno.test("a node that waits with keys at a single rack keeps them when that rac
   assertEquals(nodeOf(cluster, 0).ringChanges.remove("10.0.0.2:8101", true), undefined);
   await cluster.clock.until(() => cluster.nodes[2]!.running.whyStopped() !== undefined);
   assertStringIncludes(cluster.nodes[2]!.running.whyStopped()!, "it has 1 key, which the cluster would replace");
+});
+
+for (const store of ["Redis", "Memcached"]) {
+  Deno.test(`a new node whose ${store} server has keys is refused`, async () => {
+    const hasRedis = store === "Redis";
+    const conf = { ...quorum, ...gossip, replication: "ordered", dataStore: hasRedis ? "redis" : "memcached" } as const;
+    await using cluster = await SimCluster.start(racks(3), { hasRedis, hasMemcached: !hasRedis, delayMs: 1, conf });
+    await cluster.ready();
+    await cluster.add(racks(4)[3]!, [], { enableGossip: false });
+    if (hasRedis) await cluster.call(3, "SET", "own", "key");
+    else await callMemcached(cluster, await connectMemcached(cluster, 3), "set own 0 0 3\r\nkey\r\n");
+    const refusal = await cluster.reconfigure(3, { ...gossip, dynSeeds: cluster.nodes[0]!.conf.dynSeeds })
+      .then(() => cluster.clock.run(20_000)).then(() => cluster.nodes[3]!.running.whyStopped(), String);
+    assertStringIncludes(refusal ?? "it has joined", "which the cluster would replace");
+    if (!hasRedis) assertEquals(cluster.memcached[3]!.get("own"), "key");
+    await cluster.reconfigure(3, { ...gossip, dynSeeds: cluster.nodes[0]!.conf.dynSeeds, loseKeys: true });
+    await cluster.ready();
+  });
+}
+
+Deno.test("a running node with keys in memory stays outside a cluster that finds it", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, conf: { ...quorum, ...gossip } });
+  await cluster.ready();
+  await cluster.add(racks(4)[3]!, []);
+  assertEquals(await cluster.call(3, "SET", "own", "key"), "OK");
+  const seed = { ...racks(4)[3]!, name: "10.0.0.4", host: "10.0.0.4", port: 8101 };
+  const { conf, running } = cluster.nodes[0]!;
+  await running.reload({ ...conf, dynSeeds: [...conf.dynSeeds, seed] });
+  await cluster.clock.run(30_000);
+  assertEquals([await cluster.engine(3, "GET", "own"), await cluster.call(3, "GET", "own")], ["key", "key"]);
+  assertStringIncludes(cluster.logger.lines.join("\n"), "not joining: the cluster would replace this node's 1 key");
+  assertEquals(await write(cluster, 0, "new"), "OK");
 });

@@ -183,6 +183,8 @@ export class SimCluster extends SimWorld {
     const locations = this.nodes.map((node) => node.conf);
     const server = this.servers.length > 0
       ? { server: this.#startRedis(index) }
+      : this.memcached.length > 0
+      ? { server: this.#startMemcached(index) }
       : this.disks.length > 0
       ? { server: this.#addDisk(index) }
       : {};

@@ -134,6 +134,8 @@ export class ClusterMapManager {
   #opening: Promise<void> | undefined;
   #isFounding = false;
   #mayDropKeys = false;
+  /** The node stays outside its cluster, for the sake of keys in memory. */
+  #keepsOwnKeys = false;
   readonly #foreignNonMembers: ForeignNode[] = [];
 
   constructor(options: MapOptions, parts: MapParts) {
@@ -333,12 +335,24 @@ export class ClusterMapManager {
   }
 
   // ---- The cluster
-  /** Returns true if the operator allows a resync to replace this node's earlier keys. Otherwise stops the node. */
+  /**
+   * Returns true if the operator allows a resync to replace this node's earlier keys. Otherwise stops the node, unless
+   * that would lose them too.
+   */
   dropKeys(count: number | undefined): boolean {
     const keys = count === undefined ? "keys" : amount(count, "key");
     const isAllowed = this.losesKeys || this.#mayDropKeys;
     if (isAllowed) {
       this.#parts.logger.warn("dropping {keys} that this node had before it joined the cluster", { keys });
+    } else if (this.#parts.datastore?.mapStore === undefined) {
+      const remedy = "save them with dynomite backup, and restart it";
+      if (!this.#keepsOwnKeys) {
+        this.#parts.logger.error("not joining: the cluster would replace this node's {keys}; {remedy}", {
+          keys,
+          remedy,
+        });
+      }
+      this.#keepsOwnKeys = true;
     } else {
       this.#refuse(
         `it has ${keys}, which the cluster would replace; expected an empty datastore. ` +
