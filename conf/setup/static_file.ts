@@ -12,7 +12,7 @@ import { type ClusterMap, isMember, LEADERLESS_HOMES, placeOf } from "../../core
 import type { DataTie } from "../../core/replication/membership/cluster_map_manager.ts";
 import { type NodeDescription, sharesToken } from "../../core/ring/topology.ts";
 import { completeSegments } from "../../core/storage/embedded/file/segment_names.ts";
-import { workerNodeFile } from "../../core/system/data_file_names.ts";
+import { reservePath, workerNodeFile } from "../../core/system/data_file_names.ts";
 import type { FileSystem } from "../../core/system/file_system.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { readWhole } from "../../core/system/whole_file.ts";
@@ -48,6 +48,10 @@ export class StaticFile implements SettingsFile, DataTie {
     const file = found !== undefined && isOwnFile(found, workerConf(conf, worker), files) ? found : undefined;
     if (conf.replication === "leaderless") {
       if (hasHomes(file?.state?.definitions)) throw new Error(LEADERLESS_HOMES);
+      const hasPeers = conf.dynSeeds.length > 0 || conf.dynSeedProvider !== "simple_provider";
+      // Without a node file, the reserve shows that a node has used the data file.
+      const wasUsed = conf.server.kind === "embedded" && isPresent(files, reservePath(data));
+      if (wasUsed && !hasPeers) refuseEmptied(data, conf, files);
       // Its state would be outdated when the cluster has logs again.
       if (found !== undefined) files.remove(path);
       return undefined;
@@ -122,14 +126,17 @@ export class StaticFile implements SettingsFile, DataTie {
   }
 }
 
-function readIfExists(files: FileSystem, path: string): NodeFile | undefined {
+function isPresent(files: FileSystem, path: string): boolean {
   try {
-    if (files.stat(path) === undefined) return undefined;
+    return files.stat(path) !== undefined;
   } catch {
     // The folder can't be used, which opening the data reports.
-    return undefined;
+    return false;
   }
-  return parseNodeFile(path, () => decode(readWhole(files, path)));
+}
+
+function readIfExists(files: FileSystem, path: string): NodeFile | undefined {
+  return isPresent(files, path) ? parseNodeFile(path, () => decode(readWhole(files, path))) : undefined;
 }
 
 function dataFileOf({ server }: Conf): string | undefined {
@@ -147,11 +154,15 @@ function isOwnFile({ owner }: NodeFile, conf: Conf, files: FileSystem): boolean 
   // A server may have restarted without its keys, which must not lose the state.
   const data = dataFileOf(conf);
   if (data === undefined) return true;
-  const size = files.stat(data)?.size;
-  if (size || completeSegments(files, data).length > 0) return true;
+  if (files.stat(data)?.size || completeSegments(files, data).length > 0) return true;
+  if (!owner?.ring.length) refuseEmptied(data, conf, files);
+  return false;
+}
+
+/** For a node without peers that has used its data file before. Throws if that is empty now. */
+function refuseEmptied(data: string, conf: Conf, files: FileSystem): void {
   // The file of a worker is created empty.
-  const isLost = size === 0 && conf.workers === 1 && !owner?.ring.length && !conf.loseKeys;
-  if (!isLost) return false;
+  if (files.stat(data)?.size !== 0 || conf.workers > 1 || conf.loseKeys) return;
   throw new Error(
     `cannot use the data file ${data}: it is empty, but had data at the last start, and no other node has a replica. ` +
       "Restore it, or add --lose-keys",

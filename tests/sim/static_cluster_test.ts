@@ -363,12 +363,14 @@ Deno.test("a static node that can't read a value restarts by itself, and resyncs
   for (const key of KEYS) assertEquals(await cluster.engine(2, "GET", key), key.padEnd(1000, "."));
 });
 
-Deno.test("a static node without peers doesn't take an emptied file for a new one", async () => {
-  await using cluster = await start(racks(1), { hasDisks: true, seedsOf: () => [] });
-  await cluster.call(0, "SET", "key", "value");
-  await cluster.stop(0);
-  cluster.disks[0]!.cutFile(DATA_FILE, 0);
-  await assertRejects(() => cluster.restart(0), Error, "it is empty, but had data at the last start");
-  await cluster.reconfigure(0, { loseKeys: true });
-  assertEquals(await cluster.call(0, "DBSIZE"), "0");
-});
+for (const replication of ["ordered", "leaderless"] as const) {
+  Deno.test(`a static node without peers doesn't take an emptied file for a new one (${replication})`, async () => {
+    await using cluster = await start(racks(1), { hasDisks: true, seedsOf: () => [], conf: { replication } });
+    await cluster.call(0, "SET", "key", "value");
+    await cluster.stop(0);
+    cluster.disks[0]!.cutFile(DATA_FILE, 0);
+    await assertRejects(() => cluster.restart(0), Error, "it is empty, but had data at the last start");
+    await cluster.reconfigure(0, { loseKeys: true });
+    assertEquals(await cluster.call(0, "DBSIZE"), "0");
+  });
+}
