@@ -20,6 +20,7 @@ import {
 import { type Entry, payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
 import type { Client } from "../../protocols/redis/wire/client/client.ts";
 import { type Command, elementsOf, ErrorReply, textOf } from "../../protocols/redis/wire/client/resp.ts";
+import { checkClock } from "./clocks.ts";
 import { KeyReader, type ReadKey, sum } from "./keys.ts";
 import { isLargeCollection, NeedsOnePiece, writeInParts } from "./large_keys.ts";
 import type { Progress } from "./progress.ts";
@@ -90,6 +91,7 @@ export class KeyWriter {
   }
 
   static async of(client: Client, options: WriterOptions): Promise<KeyWriter> {
+    await checkClock(client.name, () => client.probe(["TIME"]));
     return new KeyWriter(client, await readLimits(client), options);
   }
   /** To be called after a change of the cluster's settings. */

@@ -8,9 +8,13 @@
 import { ByteWriter, NINE, ZERO } from "../../core/lib/bytes.ts";
 import type { ExpiryCodec } from "../../core/contracts/expiry_codec.ts";
 import { Request } from "../../core/pipeline/request.ts";
+import type { ServerClock } from "../../core/storage/server_clock.ts";
 import { fixedReplies, type MemcachedCommand, Syntax, timeArgs } from "./commands.ts";
+import { INT32_MAX } from "./numbers.ts";
 
 export const RELATIVE_SECONDS_MAX = 60 * 60 * 24 * 30;
+/** The first absolute time, in January 1970. */
+const LONG_AGO = RELATIVE_SECONDS_MAX + 1;
 const LETTER_T = 84;
 const LETTER_N = 78;
 
@@ -19,13 +23,20 @@ export class MemcachedExpiry implements ExpiryCodec {
   readonly #request = new Request(fixedReplies.unknown);
 
   withAbsoluteTimes(write: Request, nowMs: number): Request {
+    return this.#convert(write, nowMs, 0, toAbsolute);
+  }
+  /** Converts a write's absolute times for a server whose clock is wrong. */
+  forServer(write: Request, clock: { wall(): number }, server: ServerClock): Request {
+    // Most writes have no expiry time, and reading the clocks would take longer than the rest.
+    if (!hasAbsoluteTime(write)) return write;
+    const { offsetMs } = server;
+    return offsetMs === 0 ? write : this.#convert(write, clock.wall(), offsetMs, toServerTime);
+  }
+  #convert(write: Request, nowMs: number, offsetMs: number, convert: Conversion): Request {
     const { syntax } = write.command as MemcachedCommand;
-    const first = timeArgs[syntax]!;
-    const isMeta = syntax >= Syntax.MetaGet;
-    // The last argument of `ms` is the data.
-    const end = isMeta ? write.argCount - (syntax === Syntax.MetaSet ? 1 : 0) : first + 1;
-    for (let arg = first; arg < end; arg++) {
-      if (relativeTimeAt(write, arg, isMeta) > 0) return this.#rewrite(write, first, end, isMeta, nowMs);
+    for (let arg = timeArgs[syntax]!, end = endOfTimes(write); arg < end; arg++) {
+      const time = timeAt(write, arg);
+      if (convert(time, nowMs, offsetMs) !== time) return this.#rewrite(write, nowMs, offsetMs, convert);
     }
     return write;
   }
@@ -38,12 +49,14 @@ export class MemcachedExpiry implements ExpiryCodec {
     return write;
   }
 
-  #rewrite(write: Request, first: number, last: number, isMeta: boolean, nowMs: number): Request {
+  #rewrite(write: Request, nowMs: number, offsetMs: number, convert: Conversion): Request {
+    const { syntax } = write.command as MemcachedCommand;
+    const first = timeArgs[syntax]!;
+    const last = endOfTimes(write);
     const { bytes, start, end, argCount } = write;
     const request = this.#request;
     const out = this.#out;
     out.reset();
-    const now = Math.floor(nowMs / 1000);
     // The offset up to which the request is copied, and how far the bytes after it have shifted.
     let copied = start;
     let shift = 0;
@@ -51,12 +64,13 @@ export class MemcachedExpiry implements ExpiryCodec {
     request.cutEnd = write.cutEnd;
     for (let arg = 0; arg < argCount; arg++) {
       const [from, to] = [write.offsets[2 * arg]!, write.offsets[2 * arg + 1]!];
-      const seconds = arg >= first && arg < last ? relativeTimeAt(write, arg, isMeta) : 0;
+      const time = arg >= first && arg < last ? timeAt(write, arg) : 0;
+      const converted = convert(time, nowMs, offsetMs);
       const before = shift;
-      if (seconds > 0) {
-        const digits = start + from + (isMeta ? 1 : 0);
+      if (converted !== time) {
+        const digits = start + from + (syntax >= Syntax.MetaGet ? 1 : 0);
         out.copy(bytes, copied, digits);
-        out.decimal(now + seconds);
+        out.decimal(converted);
         copied = start + to;
         shift = out.length - to;
         if (write.cutStart >= to) {
@@ -86,12 +100,38 @@ export class MemcachedExpiry implements ExpiryCodec {
   }
 }
 
-/** The relative time in an argument (in meta commands: in flag T or N), in seconds; 0 if there is none. */
-function relativeTimeAt(write: Request, arg: number, isMeta: boolean): number {
+/** Takes and returns a time as a request has it. `offsetMs` is how far a server's clock is ahead. */
+type Conversion = (time: number, nowMs: number, offsetMs: number) => number;
+
+function toAbsolute(time: number, nowMs: number): number {
+  return time > 0 && time <= RELATIVE_SECONDS_MAX ? Math.floor(nowMs / 1000) + time : time;
+}
+/** The time that means the same to a server whose clock is `offsetMs` ahead. */
+export function toServerTime(time: number, nowMs: number, offsetMs: number): number {
+  if (time <= RELATIVE_SECONDS_MAX || offsetMs === 0) return time;
+  const seconds = time - Math.floor(nowMs / 1000);
+  if (seconds <= 0) return LONG_AGO;
+  return seconds <= RELATIVE_SECONDS_MAX ? seconds : Math.min(time + Math.round(offsetMs / 1000), INT32_MAX);
+}
+
+/** The index after the last argument that can be a time. */
+function endOfTimes({ command, argCount }: Request): number {
+  const { syntax } = command as MemcachedCommand;
+  // The last argument of `ms` is the data.
+  return syntax >= Syntax.MetaGet ? argCount - (syntax === Syntax.MetaSet ? 1 : 0) : timeArgs[syntax]! + 1;
+}
+function hasAbsoluteTime(write: Request): boolean {
+  for (let arg = write.command.expiresFrom!, end = endOfTimes(write); arg < end; arg++) {
+    if (timeAt(write, arg) > RELATIVE_SECONDS_MAX) return true;
+  }
+  return false;
+}
+/** The time in an argument (in meta commands: in flag T or N), in seconds; 0 if there is none, or it is negative. */
+function timeAt(write: Request, arg: number): number {
   const { bytes } = write;
   let offset = write.argStart(arg);
   const end = write.argEnd(arg);
-  if (isMeta) {
+  if ((write.command as MemcachedCommand).syntax >= Syntax.MetaGet) {
     const letter = bytes[offset++];
     if (letter !== LETTER_T && letter !== LETTER_N) return 0;
   }
@@ -101,5 +141,5 @@ function relativeTimeAt(write: Request, arg: number, isMeta: boolean): number {
     if (byte < ZERO || byte > NINE) return 0;
     value = value * 10 + byte - ZERO;
   }
-  return value <= RELATIVE_SECONDS_MAX ? value : 0;
+  return value;
 }

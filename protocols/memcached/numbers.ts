@@ -30,8 +30,8 @@ export function isUnsigned32(bytes: Uint8Array, start: number, end: number): boo
 
 /**
  * Validates the expiration time in an argument, after `skip` letters. memcached 1.6.18 truncates a 64-bit time to its
- * lower 32 bits. The request is rewritten in place with the truncated time, padded with spaces, so that all servers and
- * nodes read the same value.
+ * lower 32 bits, which can be in the past. So the request is rewritten in place with the nearest time that has 32 bits,
+ * padded with spaces.
  */
 export function acceptTime(request: Request, arg: number, skip = 0): boolean {
   const { bytes } = request;
@@ -42,7 +42,7 @@ export function acceptTime(request: Request, arg: number, skip = 0): boolean {
   const text = decode(bytes, start, end);
   if (!/^-?\d{10,19}$/.test(text) || BigInt.asIntN(64, BigInt(text)) !== BigInt(text)) return false;
   // All negative times are in the past.
-  const time = encode(String(Math.max(-1, Number(BigInt.asIntN(32, BigInt(text))))));
+  const time = encode(String(text.startsWith("-") ? -1 : Math.min(Number(text), INT32_MAX)));
   bytes.fill(SPACE, start, end).set(time, start);
   request.setArg(arg, start - skip - request.start, start + time.length - request.start);
   return true;

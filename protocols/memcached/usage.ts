@@ -1,5 +1,6 @@
-/** Asks a Memcached server how full and how busy it is. */
+/** Asks a Memcached server how full and how busy it is, and for its time. */
 import type { ServerCodec } from "../../core/frontend/protocol.ts";
+import type { Reply } from "../../core/pipeline/reply.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { MemcachedRequestParser } from "./request_parser.ts";
 
@@ -25,6 +26,11 @@ export const usage: NonNullable<ServerCodec["usage"]> = {
     };
   },
 };
+
+/** The Unix ms in a reply to `usage.query`; NaN if it has none. The server counts whole seconds, once a second. */
+export function readTime({ bytes, start, end }: Reply): number {
+  return 1000 * Number(/^STAT time (\d+)/m.exec(decode(bytes, start, end))?.[1]);
+}
 
 export const cpuTime: NonNullable<ServerCodec["cpuTime"]> = {
   query: usage.query,

@@ -3,6 +3,7 @@ import { assert, assertAlmostEquals, assertEquals, assertStringIncludes } from "
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { noticesOfClocks } from "../../core/reports/clocks.ts";
 import { racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
+import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
 import { nodeOf, withGossip } from "../support/state_cluster.ts";
 
 const conf = {
@@ -159,6 +160,50 @@ Deno.test("a primary that commits nothing is replaced, although its heartbeats a
   const deadline = cluster.clock.now() + 20_000;
   while (await cluster.call(other, "SET", "k", "v") !== "OK") assert(cluster.clock.now() < deadline, "no write works");
   assert(primaryOf(cluster) !== primary);
+});
+
+Deno.test("a Redis server whose clock jumps ahead deletes no key elsewhere, and gets its keys back", async () => {
+  await using cluster = await start(racks(3), { hasRedis: true });
+  const primary = primaryOf(cluster);
+  assertEquals(await cluster.call(primary, ...LOCK), "OK");
+  await cluster.clock.run(100);
+  cluster.servers[primary]!.clockOffsetMs = DAY_MS;
+  await cluster.engine(primary, "GET", "lock");
+  await cluster.clock.run(3_000);
+  assertEquals(await cluster.call(primary, ...LOCK), "nil");
+  assertStringIncludes(warnings(cluster).join(), "isn't used: its clock is 1 d 0 h ahead of the cluster's time");
+  cluster.servers[primary]!.clockOffsetMs = 0;
+  await cluster.ready();
+  await cluster.clock.run(3_000);
+  assertEquals(await cluster.engines("GET", "lock"), ["holder", "holder", "holder"]);
+});
+
+for (const ms of [3_600_000, -3_600_000, 100 * DAY_MS]) {
+  Deno.test(`items expire on time in a Memcached server whose clock is ${ms / 3_600_000} h ahead`, async () => {
+    await using cluster = await start(racks(3), { hasMemcached: true, conf: { dataStore: "memcached" } });
+    for (const server of cluster.memcached) server.clockOffsetMs = ms;
+    await cluster.clock.run(11_000);
+    const client = await connectMemcached(cluster, 0);
+    const distant = Math.floor((cluster.clock.wall() + 60 * DAY_MS) / 1000);
+    for (const request of ["add long 0 60 1", "ms short 1 T3", `set distant 0 ${distant} 1`]) {
+      await callMemcached(cluster, client, `${request}\r\nx\r\n`);
+    }
+    client.connection.close();
+    await cluster.clock.run(5_000);
+    for (const server of cluster.memcached) {
+      assertEquals(["long", "short", "distant"].map((key) => server.get(key)), ["x", undefined, "x"]);
+    }
+  });
+}
+
+Deno.test("a Memcached item whose expiry time is after January 2038 is stored", async () => {
+  await using cluster = await SimCluster.start(racks(1), { conf: { dataStore: "memcached" } });
+  const client = await connectMemcached(cluster, 0);
+  for (const time of [2 ** 31, 2 ** 32 + 5_000_000, 2 ** 40]) {
+    await callMemcached(cluster, client, `set k 0 ${time} 1\r\nx\r\n`);
+    assertEquals(await callMemcached(cluster, client, "get k\r\n"), ["VALUE k 0 1", "x", "END"]);
+  }
+  client.connection.close();
 });
 
 Deno.test("MGET finds all or none of a shard's keys that expire at the same time", async () => {

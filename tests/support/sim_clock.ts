@@ -148,6 +148,16 @@ export class SimClock implements Clock {
   }
 }
 
+/** The clock of a machine whose wall clock is `offsetMs` ahead. */
+export function offsetClock(clock: Clock, offsetMs: () => number): Clock {
+  return {
+    now: () => clock.now(),
+    wall: () => clock.wall() + offsetMs(),
+    after: (ms, task) => clock.after(ms, task),
+    every: (ms, task) => clock.every(ms, task),
+  };
+}
+
 function isBefore(a: Timer, b: Timer): boolean {
   return a.time < b.time || (a.time === b.time && a.order < b.order);
 }

@@ -12,14 +12,16 @@ import { MemcachedExecutor } from "../../protocols/memcached/engine/executor.ts"
 import { MemcachedProtocol } from "../../protocols/memcached/mod.ts";
 import { MemcachedRequestParser } from "../../protocols/memcached/request_parser.ts";
 import type { MemoryNetwork } from "./memory_transport.ts";
-import type { SimClock } from "./sim_clock.ts";
+import { offsetClock, type SimClock } from "./sim_clock.ts";
 
 const DUMP = "lru_crawler metadump hash\r\n";
-const FIXED_REPLIES: Readonly<Record<string, string>> = { mn: "MN", version: "VERSION 1.6.43", stats: "END" };
+const FIXED_REPLIES: Readonly<Record<string, string>> = { mn: "MN", version: "VERSION 1.6.43" };
 
 export class SimMemcachedServer {
   /** A connection gets no further than to a request for this key, as if its client were killed while it sent that. */
   stallsAt: string | undefined;
+  /** How far its wall clock is ahead. */
+  clockOffsetMs = 0;
   readonly #engine: Engine;
   readonly #executor: MemcachedExecutor;
   readonly #listener: Listener;
@@ -30,7 +32,7 @@ export class SimMemcachedServer {
   constructor(network: MemoryNetwork, clock: SimClock, address: Address) {
     this.#engine = new Engine({
       path: ":memory:",
-      clock,
+      clock: offsetClock(clock, () => this.clockOffsetMs),
       random: new SeededRandom(1),
       synchronous: "off",
       databases: 1,
@@ -106,7 +108,9 @@ export class SimMemcachedServer {
     if (key !== undefined && key === this.stallsAt) return false;
     if (key !== undefined) this.#named.add(key);
     const fixed = FIXED_REPLIES[request.command.name];
-    if (fixed !== undefined) out.ascii(`${fixed}\r\n`);
+    if (request.command.name === "stats") {
+      out.ascii(`STAT time ${Math.floor(this.#engine.clock.wall() / 1000)}\r\nEND\r\n`);
+    } else if (fixed !== undefined) out.ascii(`${fixed}\r\n`);
     else this.#executor.execute(request, 0, out);
     this.#engine.commit();
     return true;

@@ -19,7 +19,7 @@ import { ReplyFormat, RespWriter } from "../../protocols/redis/wire/encode.ts";
 import { isInteger } from "../../protocols/redis/wire/integers.ts";
 import type { MemoryNetwork } from "./memory_transport.ts";
 import { type Keep, SimAof } from "./sim_aof.ts";
-import type { SimClock } from "./sim_clock.ts";
+import { offsetClock, type SimClock } from "./sim_clock.ts";
 
 interface Refusal {
   /** The whole error. */
@@ -63,6 +63,8 @@ export class SimRedis {
   delayMs = 0;
   /** Its replies are held for this long, as by a slow network, while it goes on reading. */
   lateMs = 0;
+  /** How far its wall clock is ahead. */
+  clockOffsetMs = 0;
   /** The CPU time that the server takes for each byte that it reads. Its connections take turns. */
   cpuMsPerByte = 0;
   #cpuMs = 0;
@@ -84,7 +86,13 @@ export class SimRedis {
 
   constructor(network: MemoryNetwork, clock: SimClock, address: Address, databases = 16) {
     const random = new SeededRandom(1);
-    this.#engine = new Engine({ path: ":memory:", clock, random, synchronous: "off", databases });
+    this.#engine = new Engine({
+      path: ":memory:",
+      clock: offsetClock(clock, () => this.clockOffsetMs),
+      random,
+      synchronous: "off",
+      databases,
+    });
     this.#engine.expiry.onRemoved = (database, key) => {
       for (const connection of this.#connections) {
         if (connection.getsEvents) connection.writeRemoved(database, key, "expired");

@@ -5,6 +5,7 @@ import { amount, bytes } from "../../../core/lib/amounts.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import type { Client } from "../../../protocols/redis/wire/client/client.ts";
 import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { checkClock } from "../clocks.ts";
 import type { Job } from "../job.ts";
 import { sum } from "../keys.ts";
 import { ImportedKeys } from "./imported_keys.ts";
@@ -32,6 +33,10 @@ export interface LiveOptions {
 
 export async function importLive(servers: readonly SourceServer[], job: Job, options: LiveOptions): Promise<void> {
   const { progress, comparison, state, writer } = job;
+  for (const server of servers) {
+    using connection = await Connection.open(await server.locate());
+    await checkClock(connection.name, async () => (await connection.call([["TIME"]]))[0]);
+  }
   if (state !== undefined) await refuseOwnDatastore(servers, writer.client);
   progress.begin("writing");
   const importers = await Promise.all(servers.map((server) => openImporter(server, job, options)));

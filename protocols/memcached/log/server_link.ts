@@ -11,13 +11,20 @@ import {
 } from "../../../core/net/upstream_options.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
+import { ServerClock } from "../../../core/storage/server_clock.ts";
 import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { fixedReplies } from "../commands.ts";
+import { MemcachedExpiry, toServerTime } from "../expiry.ts";
+import { readTime, usage } from "../usage.ts";
 import { RequestReader } from "./commands.ts";
 import { type Item, metaRequest, needsBase64, requestOf } from "./item_effects.ts";
 
 const SWEEP_MS = 1_000;
+/** The server runs on a monotonic clock, so only a pause or a drift changes its offset. */
+const MEASURE_MS = 10_000;
+/** How far the time that the server reports can be behind its clock. */
+const TIME_LAG_MS = 1_000;
 const NO_OPERATION = requestOf(["mn"]);
 
 /** Receives a borrowed reply; undefined if the connection has ended. */
@@ -29,6 +36,9 @@ export class ServerLink {
   readonly #connection: UpstreamConnection;
   readonly #parts: UpstreamParts;
   readonly #requests = new RequestReader();
+  readonly #expiry = new MemcachedExpiry();
+  readonly #clock: ServerClock;
+  #measuredAt = 0;
   #stopSweep: (() => void) | undefined;
   /** Undefined unless requests are deferred. */
   #held: { readonly request: Request; readonly onReply: OnReply }[] | undefined;
@@ -40,6 +50,7 @@ export class ServerLink {
     owner: Pick<UpstreamObserver, "onAlive" | "onUp" | "onDown">,
   ) {
     this.#parts = parts;
+    this.#clock = new ServerClock(parts.clock);
     const ignored = { onTimeouts() {}, onOutage() {}, onProbeReply() {}, onSilence() {}, onDropped() {} };
     this.#connection = new UpstreamConnection(
       {
@@ -68,8 +79,20 @@ export class ServerLink {
   /** Settles after the first attempt to connect. Later calls do nothing. */
   start(): Promise<void> {
     const { clock } = this.#parts;
-    this.#stopSweep ??= clock.every(SWEEP_MS, () => this.#connection.sweep(clock.now()));
+    this.#stopSweep ??= clock.every(SWEEP_MS, () => {
+      this.#connection.sweep(clock.now());
+      if (this.up && clock.now() - this.#measuredAt >= MEASURE_MS) this.measureClock();
+    });
     return this.#connection.start();
+  }
+  /** Requests that are sent after the reply have their expiry times converted to the server's clock. */
+  measureClock(): void {
+    const askedAt = this.#measuredAt = this.#parts.clock.now();
+    this.send(usage.query(), (reply) => reply && this.#clock.measured(askedAt, readTime(reply), TIME_LAG_MS));
+  }
+  /** Makes the server drop all its items at `time`, in Unix seconds. Rejects if the connection ends. */
+  flushAt(time: number): Promise<string> {
+    return this.ask(requestOf(["flush_all", `${toServerTime(time, this.#parts.clock.wall(), this.#clock.offsetMs)}`]));
   }
   reset(): void {
     this.#connection.reset();
@@ -101,7 +124,8 @@ export class ServerLink {
     else this.#held.push({ request: sent.copy(), onReply });
   }
   #sendNow(request: Request, onReply: OnReply): void {
-    this.#connection.send(request, {
+    const hasTimes = request.command.expiresFrom !== undefined;
+    this.#connection.send(hasTimes ? this.#expiry.forServer(request, this.#parts.clock, this.#clock) : request, {
       onReply(_, reply) {
         onReply(reply);
         return true;

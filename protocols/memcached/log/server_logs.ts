@@ -87,6 +87,7 @@ export class ServerLogs implements ServerReplicas, Server {
     const writes = this.#host.stats.write_requests;
     let item;
     try {
+      this.link.measureClock();
       const reply = await this.link.ask(requestOf(["mn"]));
       if (reply !== "MN") throw new DumpRefused(reply);
       if (await this.dumps.findKey() === undefined) this.#writesWhenEmpty = writes;

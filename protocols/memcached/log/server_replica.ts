@@ -224,7 +224,7 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
   }
   async #flush(time: number): Promise<void> {
     this.#flushAt = time;
-    await (time === 0 ? this.#removeKeys() : this.#server.link.ask(requestOf(["flush_all", `${time}`])));
+    await (time === 0 ? this.#removeKeys() : this.#server.link.flushAt(time));
   }
   async #removeKeys(): Promise<void> {
     const { link, dumps } = this.#server;

@@ -28,6 +28,7 @@ import { formatAddress } from "../../../core/system/transport.ts";
 import type { RedisProtocol } from "../protocol/mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
 import { AofWaiter } from "./aof_waiter.ts";
+import { ClockCheck } from "./clock_check.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
 import { Journal } from "./journal.ts";
 import { MemoryLimit } from "./memory_limit.ts";
@@ -50,6 +51,7 @@ import { readOutage } from "../wire/failures.ts";
 const RETRY_MS = 100;
 /** How often the node checks that the server sends events, and if its memory is limited. */
 const CHECK_MS = 5_000;
+const CLOCK_CHECK_MS = 1_000;
 /**
  * How long unlogged deletions wait for a client's command, with which they are logged. Then the node runs one itself.
  */
@@ -91,6 +93,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly #memoryLimit: MemoryLimit;
   readonly #transactions: OwnTransactions;
   readonly #rights: ServerRights;
+  readonly #clockCheck: ClockCheck;
   /** A script has failed to publish although the server seemed to allow it. */
   #avoidsChannel = false;
   readonly #replicas = new Map<number, RedisReplica>();
@@ -111,6 +114,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   #isClosed = false;
   #cancelRetry: (() => void) | undefined;
   #stopChecks: (() => void) | undefined;
+  #stopClockChecks: (() => void) | undefined;
 
   constructor(options: RedisLogDatastoreOptions, parts: UpstreamParts) {
     this.#options = options;
@@ -145,6 +149,12 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       },
       onMayDiffer: (reason) => this.onMayDiffer?.(reason),
     });
+    this.#clockCheck = new ClockCheck({
+      ...stored,
+      link: this.#link,
+      reopen: () => this.journal.reopen(),
+      deleteJournal: () => this.#link.run(this.deleteRequest),
+    });
     this.syncs = new ServerSyncs({
       ...stored,
       link: this.#link,
@@ -169,6 +179,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#stopChecks?.();
+    this.#stopClockChecks?.();
     this.#cancelRetry?.();
     this.#cancelUnlogged?.();
     if (this.isServing) await this.#writeLastRecords();
@@ -287,6 +298,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       keyCount: () => this.#keyCount,
       canLock: () => this.canLock,
       rights: this.#rights,
+      clockCheck: this.#clockCheck,
       onUnlogged: () => this.#onUnlogged(),
       onUntracked: (reason: string) => this.#onUntracked(reason),
     };
@@ -386,6 +398,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#events.connectNow();
     const { codec } = this.#options;
     codec.readPayloadVersion(await this.#ask(codec.payloadQuery));
+    await this.#clockCheck.onOpening();
     await this.#checkRights();
     await this.#enableEvents();
     await this.#enableScripts();
@@ -404,6 +417,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
       );
       this.#linkProblem = undefined;
     }
+    this.#stopClockChecks = this.#parts.clock.every(CLOCK_CHECK_MS, () => this.#clockCheck.check());
     // Clients can change the settings with CONFIG SET.
     this.#stopChecks = this.#parts.clock.every(CHECK_MS, () => {
       this.#logDroppedReports();
@@ -430,7 +444,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#endedConnections++;
     this.#options.cursors.renew();
     this.#stopChecks?.();
-    if (this.#events.up && kind !== "reset") this.#linkProblem = reason;
+    this.#stopClockChecks?.();
+    if (this.#events.up && kind !== "reset" && this.#clockCheck.problem === undefined) this.#linkProblem = reason;
     // The replicas find out what they have missed.
     this.#eventsLostAt = undefined;
     this.journal.closed();

@@ -59,6 +59,7 @@ import { internalError, readOutage } from "../wire/failures.ts";
 import { integerOf } from "../wire/reply_cursor.ts";
 import { withoutDiscarded } from "../wire/transaction_codec.ts";
 import { BatchedCalls, BatchedKind } from "./batched_calls.ts";
+import type { ClockCheck } from "./clock_check.ts";
 import { Applying, type CallOwner, type HeldWrite, Reading, sinkOf, UnbatchedWrite } from "./datastore_calls.ts";
 import { sendBefore } from "./deadlines.ts";
 import type { DeletedKey } from "./deleted_keys.ts";
@@ -90,6 +91,7 @@ export interface RedisReplicaParts extends ScriptParts {
   readonly cursors: ServerCursors;
   readonly overwrites: RecentOverwrites;
   readonly expiring: ExpiringKeys;
+  readonly clockCheck: ClockCheck;
   /** Number of keys in the server, as it was a moment ago. */
   keyCount(): number;
   /** The server has the database of the journal, and the link is in database 0. */
@@ -138,9 +140,12 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       owns: (key) => this.owns(key),
       refuses: (error) => this.#refusesOwn(error),
     });
-    const { codec, clock, overwrites } = parts;
+    const { codec, clock, clockCheck, overwrites } = parts;
     this.#reported = new ReportedKeys({
-      countKeys: (keys, counted) => this.#copies.countKeys(keys, counted),
+      countKeys: (keys, counted) => {
+        clockCheck.check();
+        this.#copies.countKeys(keys, (count) => counted(clockCheck.problem === undefined ? count : undefined));
+      },
       copyValues: (keys, copied) => this.#copies.copyKeys(keys, { copied, failed: () => copied(undefined) }),
       deletionOf,
       homeOf: (name) =>
