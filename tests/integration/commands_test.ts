@@ -2,7 +2,6 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { commands } from "../../conf/cli/shared/command.ts";
 import { RealCluster } from "../support/cluster/real_cluster.ts";
-import { DC_ONE_OPTIONS } from "../support/levels.ts";
 import { freePort, ownCommand, Program, runProgram, until } from "../support/program.ts";
 import { PseudoTerminal } from "../support/pseudo_terminal.ts";
 import { LOOPBACK_ADDRESSES, testWith } from "../support/real_servers.ts";
@@ -17,7 +16,7 @@ function startRacks(...lines: readonly string[]): Promise<RealCluster> {
     const seeds = JSON.stringify(nodes.map(({ peerAddress }, i) => `${peerAddress}:rack${i + 1}:dc1:0`));
     return Promise.all(nodes.map((node, i) => {
       const place = { dyn_listen: node.peerAddress, datacenter: "dc1", rack: `rack${i + 1}`, tokens: 0 };
-      return node.configure({ ...DC_ONE_OPTIONS, ...place, dyn_seeds: seeds }, lines).startFromFile();
+      return node.configure({ ...place, dyn_seeds: seeds }, lines).startFromFile();
     }));
   });
 }

@@ -18,6 +18,7 @@ testWith(
     await using cluster = await startConfiguredCluster(racks, [
       "write_consistency: dc_quorum",
       "read_consistency: dc_quorum",
+      "atomic_commands: true",
     ]);
     const [first, second] = cluster.nodes.map(({ host, statsPort }) => ({ statsUrl: `http://${host}:${statsPort}` }));
     await until("the cluster is ready", async () => (await cluster.node(1).fetch("/readyz")).status === 200);

@@ -19,7 +19,7 @@ class Drill extends AsyncDisposableStack {
   readonly folder = this.use(new Folder());
 
   async startCluster(locations: readonly NodeLocation[], lines: readonly string[] = []) {
-    const levels = ["write_consistency: dc_quorum", "read_consistency: dc_quorum"];
+    const levels = ["write_consistency: dc_quorum", "read_consistency: dc_quorum", "atomic_commands: true"];
     const cluster = this.use(await startConfiguredCluster(locations, [...levels, ...lines]));
     const node = cluster.node(0);
     await until("the cluster is ready", async () => (await node.fetch("/readyz")).status === 200);

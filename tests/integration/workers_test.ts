@@ -39,7 +39,8 @@ function isRunning(pid: number): boolean {
 Deno.test("two workers are one node", { ignore }, async (t) => {
   await using machine = new Machine();
   const options = { workers: 2, servers: "embedded:node.db", data_store_maxmemory: "100mb", client_connections: 500 };
-  await machine.startWith(options);
+  // The figures count single writes, which an ordered pipeline would combine.
+  await machine.startWith({ ...options, atomic_commands: "false" });
   assertStringIncludes(machine.process.banner, "  workers  2\n");
   using one = await connectToWorker(machine, 1);
   using two = await connectToWorker(machine, 2, 3);
