@@ -169,12 +169,12 @@ dyn_o_mite:
   # default is true.
   #auto_keep_together: false
 
-  # Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes a
-  # pipeline store a job before it queues its ID. False is faster. Give all nodes the same value.
+  # Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and keeps a
+  # pipeline's writes in order. False is faster. Give all nodes the same value.
   #atomic_commands: true
 
-  # Orders all writes of a pipeline across shards, and makes commands such as MGET and MSET atomic at
-  # every level. Pipelines over several shards become much slower.
+  # Extends the promises of atomic_commands to dc_one, and orders Memcached's writes across shards.
+  # Those pipelines become much slower.
   #strict_order: false
 
   # With leaderless replication or datastore_database, a script that uses a key of another shard gets

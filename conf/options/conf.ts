@@ -227,13 +227,13 @@ export type Conf = {
    */
   readonly autoKeepTogether: boolean;
   /**
-   * `atomic_commands`: Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and makes
-   * a pipeline store a job before it queues its ID. False is faster. Give all nodes the same value.
+   * `atomic_commands`: Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and keeps
+   * a pipeline's writes in order. False is faster. Give all nodes the same value.
    */
   readonly atomicCommands: boolean;
   /**
-   * `strict_order`: Orders all writes of a pipeline across shards, and makes commands such as MGET and MSET atomic at
-   * every level. Pipelines over several shards become much slower.
+   * `strict_order`: Extends the promises of atomic_commands to dc_one, and orders Memcached's writes across shards.
+   * Those pipelines become much slower.
    */
   readonly strictOrder: boolean;
   /**
