@@ -3,7 +3,8 @@ import process from "node:process";
 import { freePorts, Program, until } from "../program.ts";
 
 const root = new URL("../../..", import.meta.url).pathname;
-const START_MS = 60_000;
+/** The demo gives up by itself after two minutes, and says why. */
+const START_MS = 130_000;
 
 export interface ShownNode {
   readonly name: string;
