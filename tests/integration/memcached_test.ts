@@ -90,7 +90,7 @@ for (const mode of modes) {
 
   testWith(
     ["memcached"],
-    `a node ${mode.name} reads expiry times above 32 bits like memcached`,
+    `a node ${mode.name} caps expiry times above 32 bits, which memcached would cut`,
     () =>
       mode.with(async (port) => {
         await using server = await startDeterministicMemcached();
@@ -98,13 +98,18 @@ for (const mode of modes) {
         using reference = await MemcachedClient.connect(server.port);
         const commands = ["set k 0 % 1\r\ny", "touch k % noreply", "gat % k", "ms k 1 T% q F3\r\ny", "mg k T% v"];
         const times = [2n ** 31n, -(2n ** 31n), 2n ** 32n, 2n ** 32n + 5000n, -(2n ** 32n) + 5000n, 2n ** 63n - 1n];
-        for (const request of commands.flatMap((command) => times.map((time) => command.replace("%", String(time))))) {
-          const replyOf = async (client: MemcachedClient) =>
-            (await client.call(`set k 0 0 1\r\nx\r\n${request}\r\nmg k t f v\r\n`)).join("").replace(
-              /t(49|50)\d\d/,
-              "t5000",
+        for (const command of commands) {
+          const replyOf = async (client: MemcachedClient, time: bigint) => {
+            const reply = await client.call(
+              `set k 0 0 1\r\nx\r\n${command.replace("%", String(time))}\r\nmg k t f v\r\n`,
             );
-          assertEquals(await replyOf(node), await replyOf(reference), request);
+            // The time that is left until 2038 changes between the calls.
+            return reply.join("").replace(/ t\d{8,}/, " tLONG");
+          };
+          for (const time of times) {
+            const capped = time < 0n ? -1n : 2n ** 31n - 1n;
+            assertEquals(await replyOf(node, time), await replyOf(reference, capped), `${command}: ${time}`);
+          }
         }
         assertEquals(await node.call(`touch k ${2n ** 63n}\r\n`), ["CLIENT_ERROR invalid exptime argument\r\n"]);
       }),

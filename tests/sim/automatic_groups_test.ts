@@ -13,8 +13,11 @@ const BOTH = ['"limit:ID:*"', '"q:mail:*"'];
 const ADD = "local id = redis.call('INCR', KEYS[1]) return redis.call('SET', ARGV[1] .. id, 1)";
 
 const nodeOf = (cluster: SimCluster, index: number) => cluster.nodes[index]!.running.node;
+/** Without the notices about the options and racks of these clusters. */
 const statusAt = (cluster: SimCluster, index: number) =>
-  examine(describeTopology(ringOf(nodeOf(cluster, index)), "", ""), []);
+  examine(describeTopology(ringOf(nodeOf(cluster, index)), "", ""), []).filter(({ text }) =>
+    !/ is unsafe: | has two racks/.test(text)
+  );
 const groupsIn = (cluster: SimCluster, state: string) =>
   nodeOf(cluster, 1).autoGrouping.status.groups.filter((group) => group.state === state).map(({ name }) => name).sort();
 const countHolders = async (cluster: SimCluster, pattern: string) =>

@@ -35,6 +35,9 @@ async function fill(world: World, count: number): Promise<void> {
 
 testOn("nodes stay ready when all disks are full, also after a restart", 3, [800, 800, 800], async (world) => {
   await fill(world, 2);
+  // Two full disks stop the writes, so the third may still have a little room, as may any after a restart.
+  for (const { volume } of world.machines) volume.store.disk!.capacity -= 32 * KB;
+  await world.sleep(2_000);
   assert(world.machines.every(({ node }) => node!.insight.whyNotReady() !== undefined));
   assertEquals(readiness(world), [true, true, true]);
   await Promise.all(world.machines.map((machine) => machine.stop()));
