@@ -10,6 +10,8 @@ export class Liveness {
   lastByteAt: number;
   /** When the last reply to a request arrived. A node with a frozen datastore still sends gossip. */
   lastReplyAt = -Infinity;
+  /** When the link was opened, or last probed. */
+  probedAt: number;
   /** When the first request was sent after which no byte has arrived. Later requests don't shorten the silence. */
   requestAt = -Infinity;
   /** When a sweep last found that this side wasn't reading. */
@@ -21,7 +23,7 @@ export class Liveness {
 
   /** The link was opened at `now`. */
   constructor(now: number) {
-    this.lastByteAt = now;
+    this.lastByteAt = this.probedAt = now;
     this.#sentAt = now;
   }
 
@@ -48,6 +50,10 @@ export class Liveness {
   /** True if no request was answered in the last `ms`, while this side was reading. */
   hasNotReplied(ms: number, now: number): boolean {
     return now - Math.max(this.lastReplyAt, this.#pausedAt) > ms;
+  }
+  /** The time without a probe or a reply. Notices don't count: only a reply shows whether the other side can serve. */
+  idleMs(now: number): number {
+    return now - Math.max(this.lastReplyAt, this.probedAt);
   }
   /** The time since bytes were last sent. */
   stalledMs(now: number): number {

@@ -45,7 +45,7 @@ export interface UpstreamOptions {
   readonly coalesces: boolean;
   /** Size of the read buffer while it is idle; by default that of a busy link. */
   readonly readBytes?: number;
-  /** An idle link is probed after this silence, ms. Default: 15,000. */
+  /** A link without requests is probed after this time, ms. Default: 15,000. */
   readonly probeAfterMs?: number | undefined;
   /** Longest pause between two connection attempts. */
   readonly retryMsMax: number;

@@ -210,6 +210,7 @@ export class UpstreamSession implements WriteOwner {
     const count = this.#options.framing.writeProbe(this.#queue.nextId, out);
     for (let i = 1; i <= count; i++) this.#queue.pushProbe(i === count, now, out.sentBytes + out.pendingBytes);
     if (!this.#liveness.replyDue) this.#liveness.requestAt = now;
+    this.#liveness.probedAt = now;
     out.scheduleFlush();
   }
 
@@ -379,7 +380,7 @@ export class UpstreamSession implements WriteOwner {
     this.#output.onBlocked(liveness.stalledMs(now));
 
     if (queue.count === 0 && !liveness.replyDue) {
-      if (now - liveness.lastByteAt > probeAfterMs) this.probe(now);
+      if (liveness.idleMs(now) > probeAfterMs) this.probe(now);
       return;
     }
     const silentMs = liveness.silentMs(now);
