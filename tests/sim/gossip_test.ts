@@ -106,6 +106,8 @@ Deno.test("no request waits for a frozen node once gossip marks it as down; it i
   cluster.nodes[1]!.host.thaw();
   await cluster.clock.until(() => others.every((i) => sees(cluster, i, 1)), 2 * INTERVAL_MS);
   for (const i of all) assertEquals(ring(cluster, i), hosts(0, 1, 2, 3));
+  // Gossip about the node can arrive before its own replies, which end the suspicion of its links.
+  await cluster.clock.until(() => !cluster.nodes[0]!.running.node.peers.find("10.0.0.2:8101")!.avoid, INTERVAL_MS);
   // Before gossip detects it, the same reads wait for their timeout.
   cluster.nodes[1]!.host.freeze();
   const { slowestMs } = await read(cluster);
