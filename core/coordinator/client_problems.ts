@@ -21,6 +21,9 @@ export function findClientProblems({ coordinator: { cluster }, levels, logs }: S
   const { replicas, topology: { nodes, replicaSets: { replicaSets } } } = cluster;
   return ([["reads", Kinds.Reads, levels.read], ["writes", Kinds.Writes, levels.write]] as const).flatMap(
     ([what, kind, level]): ClientProblem[] => {
+      if (cluster.noQuorum !== undefined) {
+        return [{ what, isForAllKeys: true, reason: cluster.noQuorum.text, remedy: undefined }];
+      }
       if (cluster.oneCopy !== undefined && kind === Kinds.Writes && level !== Consistency.One) {
         const remedy = "Start them. To run without them, restart each running node once with --new-cluster.";
         return [{ what, isForAllKeys: true, reason: cluster.oneCopy.text, remedy }];

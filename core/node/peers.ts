@@ -85,8 +85,8 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
         node.settings.users.compare(peer);
         node.eventLog.onConnected(peer);
         parts.onPeerConnected?.(peer.name);
-        // Quorum requests may be waiting only for this handshake, because a C Dynomite node announces nothing.
-        if (node.logs.routing.awaited !== undefined && peer.legacy) queueMicrotask(() => node.logs.update());
+        // Requests may be waiting only for this handshake, because a C Dynomite node announces nothing.
+        if (node.logs.routing.whyNoKeys !== undefined && peer.legacy) queueMicrotask(() => node.logs.update());
       },
       ...linkOptionsOf(options.peers, sameDatacenter),
     },

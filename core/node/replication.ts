@@ -53,7 +53,7 @@ export interface ReplicationOwner {
   readonly contention: UseWatcher;
   readonly gate: RequestGate;
   readonly ring: { reroute(): void };
-  readonly ports: { readonly coalescer: { restart(): void } | undefined; inboundPeers(): readonly unknown[] };
+  readonly ports: { readonly coalescer: { restart(): void } | undefined };
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
@@ -138,7 +138,6 @@ export function createReplication(
     coalescer: options.coalesceRequests ? { restart: () => owner.ports.coalescer?.restart() } : undefined,
     onBusy: (busy) => void (backpressure.busyLink = busy),
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
-    isContacted: () => owner.ports.inboundPeers().length > 0,
     isIdle: () => isIdle(owner, parts),
     missedWrites: () => owner.metrics.stats.missed_writes,
     repair: () => owner.verifier.repair(REPAIRED_KEYS_PER_SECOND),

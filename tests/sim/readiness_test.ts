@@ -85,10 +85,12 @@ Deno.test("an empty node that reaches no other one isn't ready until they answer
   cluster.network.refuse(peer, "no route to host");
   cluster.nodes[0]!.host.cut("10.0.0.2");
   await cluster.restart(1);
-  assertStringIncludes(nodeOf(cluster, 1).insight.whyNotReady()!, "no other node has answered yet");
+  const missing = "10.0.0.1:8101, which may have it, hasn't answered";
+  assertStringIncludes(nodeOf(cluster, 1).insight.whyNotReady()!, missing);
   await cluster.crash(0);
   cluster.network.restore(peer);
-  await cluster.clock.until(() => nodeOf(cluster, 1).insight.whyNotReady()!.endsWith("10.0.0.1:8101 hasn't answered"));
+  await cluster.clock.run(5_000);
+  assertStringIncludes(nodeOf(cluster, 1).insight.whyNotReady()!, missing);
   await cluster.restart(0);
   await cluster.ready();
 });
@@ -106,10 +108,10 @@ for (const hasRedis of [false, true]) {
     await cluster.reconfigure(0, { dynSeeds });
     for (const location of locations.slice(1, -1)) await cluster.add(location, [], { dynSeeds });
     const client = await cluster.connect(0);
-    const reason = "the cluster is forming, and 10.0.0.6:8101 hasn't answered";
-    assertEquals(nodeOf(cluster, 0).insight.whyNotReady(), `transactions don't work yet: ${reason}`);
+    const reason = "10.0.0.6:8101, which may have it, hasn't answered";
+    assertStringIncludes(nodeOf(cluster, 0).insight.whyNotReady()!, reason);
     for (const commands of NEEDS_PRIMARY) {
-      assertEquals(show((await client.pipeline(commands))[0]!), `-LOADING Dynomite: No primary yet: ${reason}`);
+      assertMatch(show((await client.pipeline(commands))[0]!), /^-LOADING .* 10.0.0.6:8101.* hasn't answered/);
     }
     const adding = cluster.add(locations.at(-1)!, [], { dynSeeds });
     await cluster.clock.until(() => nodeOf(cluster, 0).insight.whyNotReady() === undefined);

@@ -1,9 +1,10 @@
 /**
  * Decides whether a cluster has formed. Until it has, some requests are refused, and its nodes aren't ready:
  *
- *     founders are missing     quorum writes, which would have a single copy
- *     no ring is agreed        transactions and blocking commands, which need a primary
- *     the keyspace is coming   scripts that may use any key (membership/keyspace.ts)
+ *     a seed may have the data  all reads and writes, at any level
+ *     founders are missing      quorum writes, which would have a single copy
+ *     no ring is agreed         transactions and blocking commands, which need a primary
+ *     the keyspace is coming    scripts that may use any key (membership/keyspace.ts)
  */
 import { machineOf } from "../../ring/worker_tokens.ts";
 import { addressOf } from "../../system/transport.ts";
@@ -62,6 +63,10 @@ export class Formation {
       (isOneRack(topology.owners) && !peers.allMoveKeys);
   }
 
+  /** Why all requests for keys are refused; undefined if they aren't. */
+  get whyNoKeys(): string | undefined {
+    return this.whyNoRing && this.#reconfigurator.whyKeysAreUnknown;
+  }
   /** Why quorum writes are refused; undefined if they aren't. */
   get whyOneCopy(): string | undefined {
     if (this.#founders.length === 0) return undefined;

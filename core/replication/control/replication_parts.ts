@@ -82,7 +82,7 @@ export interface ReplicationParts extends
     | "connect"
     | "onHandshake"
   >,
-  Pick<ReconfiguratorParts, "repair" | "isContacted" | "markWrites" | "movePrivateCopies"> {
+  Pick<ReconfiguratorParts, "repair" | "markWrites" | "movePrivateCopies"> {
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
   onMayDiffer?(reason: string, cause?: "conflicts"): void;
   readonly clock: Clock;

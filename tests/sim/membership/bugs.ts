@@ -85,7 +85,8 @@ export const bugs: readonly MembershipBug[] = [
   {
     description: "empty nodes are a quorum without the one that has the keys",
     edits: [
-      [RECONFIGURATOR, "this.awaited = config.number === 0 ?", "this.awaited = false ?"], // Clients only use nodes that are ready.
+      [RECONFIGURATOR, "return this.config.number === 0 ? whyKeys", "return false ? whyKeys"],
+      // Clients only use nodes that are ready.
       ["control/formation.ts", "return this.whyNoRing ??", "return undefined ??"],
     ],
     scenario: "empty-majority-starts-first",
