@@ -58,6 +58,7 @@ export function nodeOptions(
     password: conf.requirepass,
     adminToken: conf.adminToken,
     protectedPorts: protectedPortsOf(conf),
+    needsCertificate: conf.listen === undefined && conf.tlsClientCaFile !== undefined,
     aclFile: conf.aclFile === undefined ? undefined : aclFile(conf.aclFile, worker?.number),
     levels: { read: conf.readConsistency, write: conf.writeConsistency },
     commonOptions: {

@@ -26,6 +26,8 @@ export interface PeerNetworkParts {
   locate(address: string): Location | undefined;
   /** The network of a peer port that also answers calls (join/peer_port.ts). */
   readonly links?: ((logger: Logger) => Transport) | undefined;
+  /** True while local clients may do everything without logging in. Commands can change that. */
+  isOpenToClients(): boolean;
 }
 
 /** `tls` has the certificates of `tls_ca_file`. Throws if `pem_key_file` is needed, and can't be used. */
@@ -39,9 +41,12 @@ export async function openPeerNetwork(conf: Conf, tls: Tls | undefined, parts: P
   }
   if (tls !== undefined && !allowLegacyPeers) return new TlsTransport(transport, tls, logger);
   const access = peerAccessOf(conf);
-  const guarded = access === "this machine" || access === "none"
-    ? new GuardedTransport(transport, { admitsLocal: access !== "none", reason: whyPeersAreRefused[access] }, logger)
-    : transport;
+  const guard = (isLocal: boolean) => {
+    if (access === "none" || !parts.isOpenToClients()) return whyPeersAreRefused.none;
+    return isLocal ? undefined : whyPeersAreRefused["this machine"];
+  };
+  const isGuarded = access === "this machine" || access === "none";
+  const guarded = isGuarded ? new GuardedTransport(transport, guard, logger) : transport;
   if (tls === undefined && security === "none") return guarded;
 
   const shared = security === "none" ? undefined : await openSharedKey(conf, { ...parts, logger });

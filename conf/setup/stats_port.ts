@@ -27,7 +27,8 @@ export async function openStatsPort(conf: Conf, respond: Responder, logger: Logg
     secureServerOption: "none",
   } as const;
   const { protocol } = protocols[conf.dataStore]!();
-  const networks = await openNetworks(withoutPeers, { transport, protocol, logger, locate: () => undefined });
+  const parts = { transport, protocol, logger, locate: () => undefined, isOpenToClients: () => false };
+  const networks = await openNetworks(withoutPeers, parts);
   const descriptors = new DescriptorReserve(transport, clock, logger);
   const admin = new AdminServer(conf.statsListen, respond, { transport: networks.stats, clock, logger, descriptors });
   const close = () => admin.close().finally(() => descriptors.close());

@@ -10,14 +10,11 @@ import {
   isLoopback,
   type Listener,
   type Transport,
+  WrappedConnection,
 } from "../system/transport.ts";
 
-export interface Guard {
-  /** False to refuse the programs of this machine, too. */
-  readonly admitsLocal: boolean;
-  /** Why a connection is refused, and the way out. */
-  readonly reason: string;
-}
+/** Returns why a connection is refused, and the way out; undefined to admit it. The answer can change at any time. */
+export type Guard = (isLocal: boolean) => string | undefined;
 
 export class GuardedTransport implements Transport {
   readonly #transport: Transport;
@@ -38,10 +35,10 @@ export class GuardedTransport implements Transport {
     const accept = async () => {
       for (;;) {
         const connection = await listener.accept();
-        if (this.#admits(connection)) return connection;
+        const reason = this.#guard(isLoopback(hostOf(connection)));
+        if (reason === undefined) return new GuardedConnection(connection, this.#guard);
         connection.close();
-        const fields = { host: hostOf(connection), reason: this.#guard.reason };
-        this.#logger.warn("connection from {host} refused: {reason}", fields);
+        this.#logger.warn("connection from {host} refused: {reason}", { host: hostOf(connection), reason });
       }
     };
     return { address: listener.address, accept, close: () => listener.close() };
@@ -50,16 +47,31 @@ export class GuardedTransport implements Transport {
   async connect(address: Address, timeoutMs: number): Promise<Connection> {
     // Only the connection shows which address a name stands for.
     const connection = await this.#transport.connect(address, timeoutMs);
-    if (this.#admits(connection)) return connection;
+    const reason = this.#guard(isLoopback(hostOf(connection)));
+    if (reason === undefined) return new GuardedConnection(connection, this.#guard);
     connection.close();
-    throw new Error(this.#guard.reason);
-  }
-  #admits(connection: Connection): boolean {
-    return this.#guard.admitsLocal && isLoopback(hostOf(connection));
+    throw new Error(reason);
   }
 
   holdDescriptor(): Descriptor | undefined {
     return this.#transport.holdDescriptor?.();
+  }
+}
+
+/** A local connection, which fails once the guard no longer admits it. */
+class GuardedConnection extends WrappedConnection {
+  readonly #guard: Guard;
+
+  constructor(inner: Connection, guard: Guard) {
+    super(inner);
+    this.#guard = guard;
+  }
+
+  async read(into: Uint8Array): Promise<number | null> {
+    const count = await this.inner.read(into);
+    const reason = this.#guard(true);
+    if (reason !== undefined) throw new Error(reason);
+    return count;
   }
 }
 

@@ -18,6 +18,8 @@ export class Auth implements AuthView {
   adminToken: string | undefined;
   protectedPorts: ProtectedPorts;
   readonly users: UserDirectory | undefined;
+  readonly passwordRefusal: string | undefined;
+  readonly #needsCertificate: boolean;
   readonly #ports: Pick<Ports, "addresses">;
 
   constructor(options: NodeOptions, { protocol }: NodeParts, ports: Pick<Ports, "addresses">) {
@@ -25,11 +27,20 @@ export class Auth implements AuthView {
     this.adminToken = options.adminToken;
     this.users = protocol.users?.createDirectory(options.password);
     this.protectedPorts = options.protectedPorts ?? "none";
+    this.passwordRefusal = options.passwordRefusal;
+    this.#needsCertificate = options.needsCertificate === true;
     this.#ports = ports;
   }
 
-  /** True if a client that logs in like this may do everything. An empty `user` is the default one. */
+  /**
+   * True if a caller that logs in like this may do everything. An empty `user` is the default one. Where clients need
+   * a certificate, a user without a password doesn't count.
+   */
   isAdministrator(user: string, password: string): boolean {
+    if (this.#needsCertificate && this.#admits(user, "")) return false;
+    return this.#admits(user, password);
+  }
+  #admits(user: string, password: string): boolean {
     if (this.users !== undefined) return this.users.isAdministrator(user, password);
     return this.password === undefined || isPassword(this.password, password);
   }

@@ -62,6 +62,10 @@ export interface NodeOptions extends FixedOptions {
   readonly adminToken?: string | undefined;
   /** The ports that refuse remote clients while no password is set (auth.ts). Default: none. */
   readonly protectedPorts?: ProtectedPorts;
+  /** True if every client port requires a certificate. */
+  readonly needsCertificate?: boolean;
+  /** Why the default user must remain an administrator without a password; undefined if it needn't. */
+  readonly passwordRefusal?: string | undefined;
   readonly levels: Levels;
   /** The options that must be equal on all nodes, by name. */
   readonly commonOptions?: Readonly<Record<string, string>>;

@@ -2,6 +2,7 @@
 import { assertEquals, assertRejects, assertStringIncludes } from "@std/assert";
 import { Redis } from "ioredis6";
 import { AdminClient } from "../../conf/cli/shared/admin_client.ts";
+import { basicLogin } from "../../core/admin/access.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { freePort } from "../support/program.ts";
@@ -84,6 +85,24 @@ Deno.test("with tls_client_ca_file, clients need a certificate of that authority
     "warn: connection from 127.0.0.1 refused: its certificate (CN=test node) isn't signed by a trusted CA",
     "warn: connection from 127.0.0.1 refused: its certificate expired",
   ]);
+});
+
+Deno.test("where all clients need a certificate, the stats port needs a password", async () => {
+  await using folder = new CertificateFolder();
+  const files = folder.write("node", await authority.issue());
+  const tlsClientCaFile = folder.write("client", await authority.issue()).authorities;
+  await using node = await startEmbeddedNode({ ...files, tlsClientCaFile, listen: undefined, listenTls: anyPort });
+  const statusOf = async (user: string, password: string) => {
+    const headers: HeadersInit = user === "" ? {} : { authorization: basicLogin(user, password) };
+    const response = await fetch(`${node.statsUrl}/slowlog`, { headers });
+    await response.body?.cancel();
+    return response.status;
+  };
+  const { certificate: cert, key } = await authority.issue();
+  const identity = { cert, key } as Partial<Deno.ConnectTlsOptions>;
+  assertEquals(await ask(tlsPortOf(node), "ACL SETUSER ops on >word +@all\r\n", identity), "+OK\r\n");
+  const statuses = [await statusOf("", ""), await statusOf("default", "any"), await statusOf("ops", "word")];
+  assertEquals(statuses, [401, 401, 200]);
 });
 
 /** With TLS 1.3 a client can send a request before it learns that it was refused. */

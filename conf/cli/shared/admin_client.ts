@@ -163,7 +163,8 @@ export class AdminClient {
     if (status === 401) {
       const remedy = body.includes("needs the admin_token")
         ? "the admin_token of the node: set DYNOMITE_ADMIN_TOKEN, or use -c or --token"
-        : "the password of an administrator: use --password-file, or the node's --data or -c";
+        : "the password of an administrator: use --password-file, or the node's --data or -c. If no user has one, " +
+          "set admin_token";
       throw new StatusError(status, `${what} requires ${remedy}`);
     }
     const reason = body.trim().split("\n")[0] ?? "";

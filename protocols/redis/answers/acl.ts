@@ -61,8 +61,13 @@ function setUser(call: Call): After | void {
   if (/[\0\t-\r ]/.test(name!)) return out.error("ERR Usernames can't contain spaces or null characters");
   if (name === "") return out.error("ERR Usernames can't be empty");
   const users = usersOf(node);
+  const former = users.lineOf(name!);
   const problem = users.set(name!, rules, mayLearn(call));
   if (problem !== undefined) return out.errorParts("ERR ", encodeLatin1(problem));
+  if (node.auth.passwordRefusal !== undefined && !users.isAdministrator(DEFAULT, "")) {
+    users.replace(name!, former);
+    return out.error(`ERR can't restrict the default user: ${node.auth.passwordRefusal}`);
+  }
   node.settings.users.changed([name!]);
   node.eventLog.record(
     "settings",
