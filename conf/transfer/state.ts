@@ -40,9 +40,16 @@ export class ImportState implements Disposable {
   readonly #timer: ReturnType<typeof setInterval>;
   #written = "";
   #isRemoved = false;
+  readonly #hidesNames: boolean;
+  /** The saved number of keys before the first failure. */
+  #keysBeforeFailure = 0;
 
-  /** `identity`: all that must be the same for a resumption. Throws if another import uses the folder. */
-  constructor(parent: string, identity: unknown) {
+  /**
+   * `identity`: all that must be the same for a resumption. With `hidesNames`, failures aren't saved, and a resumption
+   * repeats them. Throws if another import uses the folder.
+   */
+  constructor(parent: string, identity: unknown, hidesNames = false) {
+    this.#hidesNames = hidesNames;
     const hash = createHash("sha256").update(JSON.stringify(identity)).digest("hex").slice(0, 12);
     const folder = this.folder = `${parent}/dynomite-import-${hash}`;
     try {
@@ -73,7 +80,10 @@ export class ImportState implements Disposable {
   }
 
   save(): void {
-    const text = JSON.stringify(this.saved);
+    const { saved } = this;
+    if (Object.keys(saved.failures).length === 0) this.#keysBeforeFailure = saved.fileKeys;
+    const hidden = this.#hidesNames && { fileKeys: this.#keysBeforeFailure, failures: {} };
+    const text = JSON.stringify({ ...saved, ...hidden });
     if (text === this.#written || this.#isRemoved) return;
     Deno.writeTextFileSync(`${this.folder}/state.new`, text, { mode: 0o600 });
     Deno.renameSync(`${this.folder}/state.new`, `${this.folder}/state.json`);

@@ -9,7 +9,8 @@ import { BadObject, pack, readObject, summarize, unpack, writeRecord } from "../
 import { OpenSegment } from "../../core/backup/archive/open_segment.ts";
 import { Outbox } from "../../core/backup/archive/outbox.ts";
 import { FolderStore } from "../../core/backup/stores/folder_store.ts";
-import { ByteWriter, encode } from "../../core/lib/bytes.ts";
+import { ByteWriter, decode, encode } from "../../core/lib/bytes.ts";
+import formerOutbox from "../fixtures/backup_outbox.json" with { type: "json" };
 import stored from "../fixtures/encrypted_objects.json" with { type: "json" };
 import { MemoryBucket } from "../support/memory_bucket.ts";
 import { ownCommand, runProgram } from "../support/program.ts";
@@ -217,6 +218,64 @@ Deno.test("an encrypted backup or its restore that is killed leaves no readable 
     assert(contentOf(state).length > 20_000 && !contentOf(state).includes("private"), args[0]);
   }
 });
+
+Deno.test("the restore of an encrypted backup writes no name of a kept or failed key to a file", async () => {
+  await using folder = new Folder();
+  await using source = await startEmbeddedNode();
+  await using target = await startEmbeddedNode({ maxRequestBytes: 2 ** 16 });
+  const names = Array.from({ length: 2000 }, (_, i) => `private:${i}`);
+  const [tooLarge, kept] = [names.slice(0, 50), names.slice(50, 100)];
+  using client = await RespClient.connect(source.port);
+  await fill(client, names.map((name) => ["SET", name, tooLarge.includes(name) ? "x".repeat(2 ** 17) : "old"]));
+  await folder.output("backup", "a", `--recipient=${await makeKey(folder, "key")}`, ...statsOf(source));
+  const args = ["restore", "a", "--identity=key", "--on-conflict=keep", ...statsOf(target)];
+  using other = await RespClient.connect(target.port);
+  await fill(other, kept.map((name) => ["SET", name, "new"]));
+
+  await using command = folder.start(...args, "--max-rate=1000");
+  await command.until("it has written most keys", async () => Number((await other.call("DBSIZE")).text) > 1000);
+  await command.stop("SIGTERM");
+  assert(folder.state !== "" && !contentOf(folder.path).includes("private"));
+  const { stdout } = await folder.run(...args);
+  assertStringIncludes(stdout, "not restored: 50\n");
+  const printed = command.output + stdout;
+  assertEquals(kept.filter((name) => !printed.includes(`kept "${name}": different value`)), []);
+  assert(!contentOf(folder.path).includes("private"));
+});
+
+for (const isEncrypted of [false, true]) {
+  Deno.test(`Outbox opens the object and the journal that release 0.7 has left, encrypted: ${isEncrypted}`, async () => {
+    await using folder = new Folder();
+    const [path, files] = [`${folder.path}/outbox`, new FolderStore(folder.path)];
+    Deno.mkdirSync(path);
+    for (const [name, text] of Object.entries(formerOutbox)) {
+      Deno.writeFileSync(`${path}/${name}`, Uint8Array.fromBase64(text));
+    }
+    const key = await makeKey(folder, "key");
+    const recipients = isEncrypted ? await Recipients.of([key]) : undefined;
+    const { signal } = new AbortController();
+    using outbox = (await Outbox.open(path, { bytesMax: 2 ** 20, recipients, notice() {}, signal }))!;
+    const [tip, ...records] = outbox.readJournal();
+    assert(tip?.type === "tip");
+    const segment = new OpenSegment(tip, outbox);
+    for (const record of records) segment.add(record);
+    await segment.seal();
+
+    const agent = new EncryptedStore(files, { role: "agent", recipients });
+    const identities = await Identities.of(await Deno.readTextFile(`${folder.path}/key`), "key");
+    const reader = new EncryptedStore(files, { role: "reader", identities });
+    const values: string[] = [];
+    for (let name; (name = outbox.find()) !== undefined; await outbox.remove(name)) {
+      const { bytes, summary } = (await outbox.read(name))!;
+      await agent.put(name, bytes, summary);
+      await reader.list();
+      assertEquals(folder.names.some((stored) => stored.startsWith(name) && stored.endsWith(".age")), isEncrypted);
+      const changes = (await readObject(reader, name)).filter(({ type }) => type === "changes");
+      values.push(...changes.map(({ body }) => decode(body).split("\r\n").at(-2)!));
+    }
+    assertEquals(values, ["waiting", "journaled"]);
+  });
+}
 
 Deno.test("Outbox with recipients has no readable data, and its objects outlast a restart", async () => {
   await using folder = new Folder();

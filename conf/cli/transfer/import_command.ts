@@ -115,6 +115,8 @@ export interface Source {
   readonly identity: unknown;
   readonly databases: readonly number[] | undefined;
   readonly needsEmptyCluster?: boolean;
+  /** The source is encrypted, so no file may have the names of its keys. */
+  readonly isEncrypted?: boolean;
   /** `untilInterrupt` settles at the next Ctrl-C, which then doesn't end the process. */
   run(job: Job, untilInterrupt: () => Promise<void>): Promise<void>;
 }
@@ -179,7 +181,7 @@ export async function runImport(
   using session = await openSession(given, admin);
   const { client, progress, retries } = session;
   const identity = [source.identity, session.identity, match, source.databases, onConflict];
-  using state = isDryRun ? undefined : new ImportState(stateDir, identity);
+  using state = isDryRun ? undefined : new ImportState(stateDir, identity, source.isEncrypted);
   const existing = sum((await countKeys(client)).values());
   // An empty cluster has lost any earlier progress, so start over.
   if (state !== undefined && existing === 0) state.saved = nothingSaved();

@@ -147,13 +147,15 @@ interface Backup extends Pick<Source, "identity"> {
 function restore(given: Given, admin: AdminClient, { identity, open }: Backup): Promise<number> {
   const { exact: isExact = false, dryRun: isDryRun = false, stateDir = ".", databases } = given;
   const onConflict = isExact ? "replace" : given.onConflict;
+  const isEncrypted = given.identityFile !== undefined;
   return runImport({ ...given, ...onConflict && { onConflict } }, admin, {
     identity,
     databases,
     needsEmptyCluster: onConflict === undefined,
+    isEncrypted,
     async run(job) {
       const { content, beforeWriting, afterWriting } = await open(job);
-      await restoreContent(content, job, { isExact, isDryRun, stateDir, beforeWriting });
+      await restoreContent(content, job, { isExact, isDryRun, isEncrypted, stateDir, beforeWriting });
       if (!isDryRun) await afterWriting?.();
     },
   }, "restored");

@@ -23,6 +23,8 @@ export interface RestoreOptions {
   /** The extra keys are deleted, and so are the extra libraries if all keys are selected. */
   readonly isExact: boolean;
   readonly isDryRun: boolean;
+  /** The backup is encrypted, so no file may have the names of its keys. */
+  readonly isEncrypted: boolean;
   /** For temporary files, and for a long list of kept keys. */
   readonly stateDir: string;
   /** Called after the preview, unless this is a dry run. */
@@ -77,7 +79,7 @@ class ExtraKeys {
 
 export async function restoreContent(content: Content, job: Job, options: RestoreOptions): Promise<void> {
   const { writer, progress, state, selection, comparison } = job;
-  const { isExact, isDryRun, stateDir } = options;
+  const { isExact, isDryRun, isEncrypted, stateDir } = options;
   const extra = await preview(content, job, options).catch((error) => {
     // A user who may only write can still restore.
     if (isExact || isDryRun || !(error instanceof TransferError || isSystemError(error))) throw error;
@@ -96,7 +98,10 @@ export async function restoreContent(content: Content, job: Job, options: Restor
   }
   using kept = new KeptKeys(stateDir);
   await writeContent(content, job, async ({ kept: entries, expired }: Skipped) => {
-    for (const [entry, difference] of await findDifferences(entries, job)) kept.add(entry, difference);
+    for (const [entry, difference] of await findDifferences(entries, job)) {
+      if (isEncrypted) progress.print(`kept ${describeKey(entry.database, entry.key, Infinity)}: ${difference}`);
+      else kept.add(entry, difference);
+    }
     // A key can expire after the preview.
     const deleted = isExact && !isDryRun ? await deleteKeys(expired, job) : 0;
     writer.counts.deleted += deleted;
