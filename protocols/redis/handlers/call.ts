@@ -7,6 +7,7 @@ import { HyperLogLog } from "../../../core/storage/embedded/data_types/hyperlogl
 import type { Dataset } from "../../../core/storage/embedded/dataset.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
 import { clampToSafe, parseDouble, parseInteger } from "../../../core/storage/embedded/numbers.ts";
+import type { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { baseDialect, type Dialect } from "../wire/dialect.ts";
 import { Dialects } from "./dialects.ts";
 
@@ -31,6 +32,8 @@ export class Call {
   isTouched: boolean | undefined = undefined;
   /** True for the reads of the node itself, which run beside a client's command. */
   isQuery = false;
+  /** The buffer of the reply, if that has a limit. */
+  limited: ReplyWriter | undefined;
   onEvent: ((kind: string, event: string, database: number, key: Uint8Array) => void) | undefined;
   /** To be called with the keys that patterns name. Throws a CommandError if one has another home. */
   checkKeys: ((keys: Iterable<Uint8Array>, database: number) => void) | undefined;

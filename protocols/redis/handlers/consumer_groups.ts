@@ -12,11 +12,12 @@ import {
   type PendingEntry,
   type StreamId,
 } from "../../../core/storage/embedded/data_types/stream_id.ts";
+import { ID_REPLY_BYTES } from "../../../core/storage/embedded/data_types/streams.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { findKey, readCount } from "./arguments.ts";
 import type { Call } from "./call.ts";
 import { writeData } from "./reply_data.ts";
-import { failWithoutGroup, readFirst, readId, readIds, readLast, writeId } from "./stream_arguments.ts";
+import { checkEntries, failWithoutGroup, readFirst, readId, readIds, readLast, writeId } from "./stream_arguments.ts";
 
 interface Found {
   /** Id of the key. */
@@ -282,6 +283,11 @@ export function xclaim(call: Call): void {
   }
   const time = now(call);
   const options = readClaimOptions(call, arg, time);
+  const isClaimed = (pending: PendingEntry | undefined) =>
+    pending === undefined ? options.isForced : isIdle(pending, time, idleMin);
+  if (!options.onlyIds) {
+    checkEntries(call, stream, ids.filter((id) => isClaimed(groups.pending(stream, group.name, id))));
+  }
   if (options.lastId > group.lastId) groups.putGroup(stream, { ...group, lastId: options.lastId });
   const claimed: StreamId[] = [];
   for (const id of ids) {
@@ -290,7 +296,7 @@ export function xclaim(call: Call): void {
       if (pending !== undefined) groups.deletePending(stream, group.name, id);
       continue;
     }
-    if (pending === undefined ? !options.isForced : !isIdle(pending, time, idleMin)) continue;
+    if (!isClaimed(pending)) continue;
     // Redis counts a new entry as delivered once before.
     const before = pending?.deliveries ?? 1;
     const deliveries = options.deliveries ?? addDeliveries(before, options.onlyIds ? 0 : 1);
@@ -325,24 +331,26 @@ export function xautoclaim(call: Call): void {
   const time = now(call);
   const limit = Math.min(count * ATTEMPTS, Number.MAX_SAFE_INTEGER - 1);
   const entries = groups.pendingRange(stream, group, undefined, first, LAST_ID, limit + 1);
-  const claimed: StreamId[] = [];
+  const claimed: PendingEntry[] = [];
   const deleted: StreamId[] = [];
   let next = 0;
   for (; next < Math.min(limit, entries.length) && claimed.length + deleted.length < count; next++) {
     const entry = entries[next]!;
-    if (!streams.has(stream, entry.id)) {
-      groups.deletePending(stream, group, entry.id);
-      deleted.push(entry.id);
-    } else if (isIdle(entry, time, idleMin)) {
-      const deliveries = addDeliveries(entry.deliveries, onlyIds ? 0 : 1);
-      claim(call, found, call.arg(3), { ...entry, deliveredAt: time, deliveries });
-      claimed.push(entry.id);
-    }
+    if (!streams.has(stream, entry.id)) deleted.push(entry.id);
+    else if (isIdle(entry, time, idleMin)) claimed.push(entry);
+  }
+  const ids = claimed.map(({ id }) => id);
+  if (onlyIds) call.limited?.checkRoom(ids.length * ID_REPLY_BYTES);
+  else checkEntries(call, stream, ids);
+  for (const id of deleted) groups.deletePending(stream, group, id);
+  for (const entry of claimed) {
+    const deliveries = addDeliveries(entry.deliveries, onlyIds ? 0 : 1);
+    claim(call, found, call.arg(3), { ...entry, deliveredAt: time, deliveries });
   }
   if (claimed.length === 0 && call.dialect.tracksPolls) touchConsumer(call, found, false);
   out.array(3);
   writeId(out, entries[next]?.id ?? 0n);
-  writeClaimed(call, stream, claimed, onlyIds);
+  writeClaimed(call, stream, ids, onlyIds);
   out.array(deleted.length);
   for (const id of deleted) writeId(out, id);
 }

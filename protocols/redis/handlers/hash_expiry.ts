@@ -1,7 +1,6 @@
 /** Commands with a list of fields, `FIELDS count field [field ...]`: the HEXPIRE family, HGETEX, HSETEX and HGETDEL. */
 import { decodeToZero } from "../../../core/lib/bytes.ts";
 import { CommandError, wrongArgumentCount } from "../../../core/storage/embedded/command_error.ts";
-import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { parseInteger } from "../../../core/storage/embedded/numbers.ts";
 import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { findKey, readCount } from "./arguments.ts";
@@ -200,14 +199,14 @@ function writeValues(call: Call, id: number, { first, end }: Fields, visit: (fie
 
 /** Fails before any change if the values exceed the limit of a reply. A request can name a field many times. */
 function checkRoom(call: Call, id: number, { first, end }: Fields): void {
-  const { dataset: { hashes }, out: { out } } = call;
-  if (!(out instanceof ReplyWriter)) return;
+  const { dataset: { hashes }, limited } = call;
+  if (limited === undefined) return;
   let bytes = 0;
   for (let arg = first; arg < end; arg++) {
     const element = hashes.find(id, call.arg(arg));
     if (element !== 0) bytes += hashes.lengthOf(id, element);
   }
-  out.checkRoom(bytes);
+  limited.checkRoom(bytes);
 }
 
 // ---- Commands
@@ -261,8 +260,10 @@ export function hpersist(call: Call): void {
 
 export function hgetdel(call: Call): void {
   const id = findKey(call, 1, KeyType.Hash);
+  const fields = readFields(call);
+  checkRoom(call, id, fields);
   const change = new HashChange(call, id);
-  writeValues(call, id, readFields(call), (field) => change.delete(field));
+  writeValues(call, id, fields, (field) => change.delete(field));
   change.end();
 }
 

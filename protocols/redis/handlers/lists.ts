@@ -212,13 +212,14 @@ function move(call: Call, from: End, to: End): void {
   const sourceId = findKey(call, 1, KeyType.List);
   if (sourceId === 0) return call.out.nil();
   const sourceCount = keyspace.count;
-  if (compareBytes(source, destination) === 0) {
-    // Setting the count to 0 in between would remove the key, and with it the expiry.
-    const value = lists.take(sourceId, from);
-    lists.push(sourceId, to, value);
-    return call.out.bulk(value);
-  }
+  const isRotation = compareBytes(source, destination) === 0;
+  // The destination's type is checked before the reply, and the reply's size before any change.
+  if (!isRotation) findKey(call, 2, KeyType.List);
   keyspace.load(sourceId);
+  const index = from === End.Left ? 0 : sourceCount - 1;
+  lists.write(sourceId, sourceCount, index, index, call.out);
+  // Setting the count to 0 in between would remove the key, and with it the expiry.
+  if (isRotation) return lists.push(sourceId, to, lists.take(sourceId, from));
   const destinationId = findOrCreateKey(call, 2, KeyType.List);
   const destinationCount = keyspace.count;
   keyspace.load(destinationId);
@@ -226,7 +227,6 @@ function move(call: Call, from: End, to: End): void {
   lists.push(destinationId, to, value);
   keyspace.setCount(destinationId, destinationCount + 1);
   keyspace.setCount(sourceId, sourceCount - 1);
-  call.out.bulk(value);
 }
 
 export function lmpop(call: Call): void {

@@ -83,13 +83,16 @@ export function spop(call: Call): void {
   if (count === 0) return hasCount ? call.out.set(0) : call.out.nil();
   keyspace.load(id);
   if (hasCount && count === size) writeSet(call, keyspace.valueOf(id));
-  else {
-    if (hasCount) call.out.set(count);
-    for (let i = 0; i < count; i++) {
-      const member = sets.elements.random(keyspace.valueOf(id), random);
-      sets.writeName(id, member, call.out);
-      sets.remove(id, member);
-    }
+  else if (hasCount) {
+    call.out.set(count);
+    const members = pickElements(sets, id, count, random);
+    for (const member of members) sets.writeName(id, member, call.out);
+    // A removal can move the other members.
+    for (const name of members.map((member) => sets.nameOf(id, member).slice())) sets.delete(id, name);
+  } else {
+    const member = sets.elements.random(keyspace.valueOf(id), random);
+    sets.writeName(id, member, call.out);
+    sets.remove(id, member);
   }
   keyspace.setCount(id, size - count);
 }

@@ -3,7 +3,7 @@ import { decodeLatin1, decodeToZero } from "../../../core/lib/bytes.ts";
 import type { ValueWriter } from "../../../core/pipeline/reply_writer.ts";
 import { CommandError, fail } from "../../../core/storage/embedded/command_error.ts";
 import { formatId, LAST_ID, parseIdBytes, type StreamId } from "../../../core/storage/embedded/data_types/stream_id.ts";
-import type { EntryRun } from "../../../core/storage/embedded/data_types/streams.ts";
+import { type EntryRun, ID_REPLY_BYTES } from "../../../core/storage/embedded/data_types/streams.ts";
 import type { Call } from "./call.ts";
 
 const invalidId = "ERR Invalid stream ID specified as stream command argument";
@@ -48,6 +48,18 @@ export function failWithoutGroup(call: Call): never {
 export function writeId(out: ValueWriter, id: StreamId): void {
   out.bulkText(formatId(id));
 }
+/**
+ * Throws `ReplyTooLarge` unless the reply has room for these entries after `bytes` others, and returns the size of both.
+ * A deleted entry has only its id.
+ */
+export function checkEntries(call: Call, stream: number, ids: readonly StreamId[], bytes = 0): number {
+  const { dataset: { streams }, limited } = call;
+  for (const id of ids) {
+    limited?.checkRoom(bytes += streams.replyBytesOf(streams.range(stream, id, id, 1)) || ID_REPLY_BYTES);
+  }
+  return bytes;
+}
+
 export function writeEntries({ out, dataset: { streams } }: Call, entries: EntryRun): void {
   out.array(entries.count);
   streams.write(entries, out);

@@ -15,7 +15,7 @@ import { KeyType } from "../../../core/storage/embedded/schema.ts";
 import { advance, type StreamState } from "../rdb/stream_lag.ts";
 import { findKey } from "./arguments.ts";
 import type { Call } from "./call.ts";
-import { readId, writeEntries, writeId } from "./stream_arguments.ts";
+import { checkEntries, readId, writeEntries, writeId } from "./stream_arguments.ts";
 
 class ReadOptions {
   group: Uint8Array | undefined;
@@ -157,12 +157,17 @@ function writeClaimed(call: Call, stream: number, idle: readonly PendingEntry[],
   }
 }
 
-/** Writes the entries after `after` that a consumer hasn't acknowledged, and counts their delivery. */
+/** The entries after `after` that a consumer hasn't acknowledged. */
+function findHistory({ groups }: Dataset, stream: number, options: ReadOptions, after: StreamId): PendingEntry[] {
+  const { group, consumer, count } = options;
+  return after === LAST_ID ? [] : groups.pendingRange(stream, group!, consumer, after + 1n, LAST_ID, count);
+}
+
+/** Writes the history of a consumer, and counts the delivery of its entries. */
 function writeHistory(call: Call, stream: number, group: Uint8Array, options: ReadOptions, after: StreamId): void {
   const { dataset: { streams, groups, clock }, out } = call;
-  const { consumer, count } = options;
   const deliveredAt = Math.floor(clock.wall());
-  const pending = after === LAST_ID ? [] : groups.pendingRange(stream, group, consumer, after + 1n, LAST_ID, count);
+  const pending = findHistory(call.dataset, stream, options, after);
   out.array(pending.length);
   for (const entry of pending) {
     const found = streams.range(stream, entry.id, entry.id, 1);
@@ -174,6 +179,30 @@ function writeHistory(call: Call, stream: number, group: Uint8Array, options: Re
       groups.putPending(stream, group, { ...entry, deliveredAt, deliveries: addDeliveries(entry.deliveries, 1) });
       streams.write(found, out);
     }
+  }
+}
+
+interface GroupRead {
+  readonly stream: number;
+  readonly group: ConsumerGroup;
+  /** Undefined for new entries. */
+  readonly after: StreamId | undefined;
+}
+
+/** Fails before any change if the entries exceed the limit of a reply. A request can name a stream many times. */
+function checkRoom(call: Call, reads: readonly GroupRead[], options: ReadOptions, now: number): void {
+  const { dataset, dataset: { streams }, limited } = call;
+  if (limited === undefined) return;
+  let bytes = 0;
+  for (const { stream, group, after } of reads) {
+    const isNew = after === undefined;
+    const pending = isNew ? findIdle(dataset, stream, options, now) : findHistory(dataset, stream, options, after);
+    bytes = checkEntries(call, stream, pending.map(({ id }) => id), bytes);
+    if (isNew && streams.topId(stream) > group.lastId) {
+      const count = options.count < 0 ? -1 : options.count - pending.length;
+      bytes += streams.replyBytesOf(streams.range(stream, group.lastId + 1n, LAST_ID, count));
+    }
+    limited.checkRoom(bytes);
   }
 }
 
@@ -204,6 +233,7 @@ export function xreadgroup(call: Call): void {
     }
     return { key, stream, group, after: word === ">" ? undefined : readId(id) };
   });
+  checkRoom(call, reads, options, now);
   const found: [Uint8Array, () => void][] = [];
   for (const { key, stream, group, after } of reads) {
     keyspace.find(key);

@@ -123,6 +123,7 @@ function setWithOptions(call: Call): void {
   const options = readOptions(call, 3, "set");
   const expiresAt = options.timeUnit === undefined ? 0 : readExpireTime(call, options.timeArg, options.timeUnit, "set");
   const old = options.get ? strings.get(key) : undefined;
+  if (old !== undefined) call.limited?.checkRoom(old.length);
   const skipped = !maySet(call, key, options);
   if (!skipped) {
     if (options.keepExpiry) strings.setKeepingExpiry(key, call.arg(2));
@@ -224,6 +225,7 @@ export function getdel(call: Call): void {
 export function getset(call: Call): void {
   const { strings } = call.dataset;
   const old = strings.get(call.arg(1));
+  if (old !== undefined) call.limited?.checkRoom(old.length);
   strings.set(call.arg(1), call.arg(2));
   call.bulkOrNil(old);
 }

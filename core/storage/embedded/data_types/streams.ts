@@ -42,6 +42,10 @@ export interface EntryRun {
   readonly step: 1 | -1;
 }
 
+/** The least that an id takes in a reply, and a field besides its content. */
+export const ID_REPLY_BYTES = 9;
+const FIELD_REPLY_BYTES = 6;
+
 /** Words of a stream. */
 const Stream = { LastId: 2, DeletedId: 2 + ID_WORDS, Added: 2 + 2 * ID_WORDS } as const;
 const STREAM_BYTES = 4 * (PRODUCERS + 1);
@@ -202,6 +206,20 @@ export class Streams implements ValueType {
         out.bulk(bytes, start, end);
       }
     }
+  }
+
+  /** The least that `write` writes, in bytes. */
+  replyBytesOf({ id, index, count, step }: EntryRun): number {
+    const entries = this.#open(id);
+    let bytes = count * ID_REPLY_BYTES;
+    for (; count > 0; count--, index += step) {
+      const entry = entries.at(index);
+      for (let left = entry.fieldCount; left > 0; left--) {
+        const { start, end } = entry.nextField();
+        bytes += FIELD_REPLY_BYTES + end - start;
+      }
+    }
+    return bytes;
   }
 
   /** Estimates the memory of all entries from `samples` blocks (0 for all). */
