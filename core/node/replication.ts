@@ -109,7 +109,8 @@ export function createReplication(
     areSafe: () => options.data?.joined !== undefined || owner.logs.version.allows(Feature.StaticState),
   };
   const copyRate = options.logs?.copyRate;
-  return new Replication({ offersLog, ...ring, copyRate, timings, leases, sizes, requestBytesMax }, {
+  const mayDropReplies = () => owner.logs.version.allows(Feature.DroppedReplies);
+  return new Replication({ offersLog, ...ring, copyRate, timings, leases, mayDropReplies, sizes, requestBytesMax }, {
     ...parts,
     logger,
     datastore,

@@ -42,6 +42,8 @@ export interface ReplicationOptions {
   readonly timings: LogTimings;
   /** The option `read_lease`, and when this process had the node's port and files to itself, in monotonic ms. */
   readonly leases: { readonly startedAt: number; areUsed: boolean; areSafe(): boolean };
+  /** See `LogNode`. True by default. */
+  readonly mayDropReplies?: () => boolean;
   readonly sizes: LogSizes;
   /** Memory for clients' requests that wait for their primary, bytes. */
   readonly requestBytesMax: number;

@@ -11,7 +11,7 @@ import { Call } from "../handlers/call.ts";
 import { ReplyFormat, RespWriter } from "../wire/encode.ts";
 import { FIRST_COMMAND, numberAt, readCommand } from "../wire/transaction_codec.ts";
 import type { CommandTable, RedisCommand } from "./command_table.ts";
-import { COMPUTED_BYTES, COPIED_BYTES, type KeySizes } from "./costs.ts";
+import { COMPUTED_BYTES, COPIED_BYTES, type Cost, type KeySizes } from "./costs.ts";
 import { findKeys } from "./multi_key.ts";
 
 /** The size that is assumed for each key of a server. */
@@ -26,6 +26,20 @@ const PENDING_COST = 5;
 /** With more groups, every entry is assumed to be pending in each. */
 const EXAMINED_GROUPS_MAX = 16;
 const BRIEF_EFFECT_BYTES = 16 * 1024;
+
+/** Commands that are brief on their own, but whose replies add up in a transaction or a long request. */
+const copyingCosts = new Map<string, Cost>([
+  ...["get", "getex", "getdel"].map((name) => [name, copying(1)] as const),
+  ["mget", copying(Infinity)],
+]);
+/** Copies the strings in the first `count` arguments. */
+function copying(count: number): Cost {
+  return ({ argCount }, keys) => {
+    let bytes = 0;
+    for (let arg = Math.min(count, argCount - 1); arg > 0; arg--) bytes += keys.countOf(arg);
+    return bytes / COPIED_BYTES;
+  };
+}
 
 /** True if the current effect is certainly brief, so that it needn't be parsed for an estimate. */
 export function isBriefEffect({ kind, bytes, start, end, readsOtherKeys }: EffectList): boolean {
@@ -70,7 +84,7 @@ export class CostEstimator implements KeySizes {
     return cost + (request.end - request.start) / COMPUTED_BYTES;
   }
   #ofCommand(request: Request, database: number): number {
-    const { cost, denyOom, routing } = request.command as RedisCommand;
+    const { name, cost = this.#engine && copyingCosts.get(name), denyOom, routing } = request.command as RedisCommand;
     if (cost === undefined || database < 0 || database >= (this.#engine?.databases ?? Infinity)) return 0;
     this.#request = request;
     this.dataset = this.#engine?.dataset(database);

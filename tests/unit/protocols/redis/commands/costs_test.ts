@@ -56,6 +56,7 @@ Deno.test("CostEstimator", async (test) => {
         [`KEYS *${"a".repeat(20_000)}`, "KEYS *"],
         ["BITCOUNT text", "BITCOUNT text 0 99"],
         ["SORT list BY w* LIMIT 0 3", "SORT list BY nosort LIMIT 0 3"],
+        ["MGET text text text", "MGET text few missing"],
         ["LCS text text", "LCS text missing"],
       ]
     ) assertEquals(pair.map((text) => executor.costOf(parse(text)) > SLOW_COST), [true, false], pair.join(", "));
