@@ -122,7 +122,7 @@ export interface AdminNode extends NodeView {
   readonly parts: {
     readonly protocol: Protocol;
     readonly gossip?: GossipPort | undefined;
-    readonly readCapacity?: (() => Capacity) | undefined;
+    readonly readCapacity?: (() => Capacity | undefined) | undefined;
   };
   readonly states: {
     readonly own: NodeState;
@@ -229,6 +229,8 @@ export interface AdminNode extends NodeView {
     planKey(key: Uint8Array, access: Access, database: number): KeyPlan;
     /** Returns the kinds of client request that currently fail. */
     findClientProblems(): readonly ClientProblem[];
+    /** True if the embedded engine of a running node refuses writes for lack of memory. */
+    isMemoryFull(): boolean;
     /** Returns why load balancers should bypass the node; undefined if they shouldn't (node/service_level.ts). */
     whyBypassed(): string | undefined;
     whyNotSafeToStop(): string | undefined;

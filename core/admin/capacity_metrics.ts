@@ -4,7 +4,6 @@ import type { DataUsage } from "../contracts/capacity.ts";
 import { within } from "../system/clock.ts";
 import type { AdminNode } from "./admin_node.ts";
 import type { MetricsText } from "./metrics_text.ts";
-import { addressOf } from "../system/transport.ts";
 
 /** A server that hangs must not cost a scrape its other metrics. */
 const SERVER_WAIT_MS = 500;
@@ -60,11 +59,8 @@ export function writeCapacity({ dataStore, parts }: AdminNode, usage: DataUsage 
     .addHistogram(dataStore.fsyncUs, FSYNC_SECONDS, 1e6);
 }
 
-/** True if a node refuses writes for lack of room. Peers don't report the memory of their servers. */
-export function isFull({ topology, insight, states, dataStore }: AdminNode, usage: DataUsage | undefined): boolean {
+/** True if a node refuses writes for lack of memory. Peers don't report the memory of their servers. */
+export function isFull({ insight, dataStore }: AdminNode, usage: DataUsage | undefined): boolean {
   if (dataStore.usage === undefined && usage?.limitBytes && usage.unevictableBytes >= usage.limitBytes) return true;
-  return topology.nodes.map(addressOf).filter((node) => states.of(node) !== "DOWN").some((node) => {
-    const { memory, disk } = insight.reportOf(node)?.capacity ?? {};
-    return memory?.isFull || disk?.isFull;
-  });
+  return insight.isMemoryFull();
 }

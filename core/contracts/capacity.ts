@@ -53,7 +53,8 @@ export function findLimits({ memory, disk, damage, expiresAt }: Capacity, now: n
   const found: { about: "memory" | "disk" | "file" | "certificate"; failing: boolean; text: string }[] = [];
   for (const [about, use] of [["memory", memory], ["disk", disk]] as const) {
     const share = use?.limitBytes ? use.usedBytes / use.limitBytes : 0;
-    if (use?.isFull) found.push({ about, failing: true, text: `its ${about} is full` });
+    // Whether a full disk makes writes fail depends on the other replicas (coordinator/client_problems.ts).
+    if (use?.isFull) found.push({ about, failing: about === "memory", text: `its ${about} is full` });
     else if (share >= NEARLY_FULL && !(about === "memory" && memory!.makesRoom)) {
       found.push({ about, failing: false, text: `its ${about} is ${Math.floor(100 * share)}% full` });
     }

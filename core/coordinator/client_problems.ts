@@ -5,8 +5,12 @@
  */
 import { Consistency } from "../pipeline/consistency.ts";
 import { Kinds } from "../contracts/node_state.ts";
+import type { Outage } from "../contracts/outage.ts";
 import type { ClientProblem } from "../frontend/node_view.ts";
+import { Failure, FailureKind } from "../pipeline/reply.ts";
+import type { NodeReport } from "../reports/node_report.ts";
 import { machineOf } from "../ring/worker_tokens.ts";
+import { addressOf } from "../system/transport.ts";
 import { failureAt } from "./quorum/availability.ts";
 import type { PlanningNode } from "./key_plan.ts";
 
@@ -14,11 +18,27 @@ export interface ServingNode extends Pick<PlanningNode, "coordinator" | "levels"
   readonly logs: {
     readonly status: { whyUnavailable(replicaSet: number, isWrite: boolean, level: Consistency): string | undefined };
   };
+  readonly dataStore: { readonly diskIsFull?: boolean };
+  readonly peers: { find(name: string): { readonly report: Pick<NodeReport, "capacity"> | undefined } | undefined };
 }
 
+/** A peer's full disk is known only from its report, because the primary refuses the writes in its place. */
+const fullDisk: Outage = {
+  kinds: Kinds.Writes,
+  failure: new Failure(FailureKind.Storage, "Storage", "The disk of the only replica is full", "has a full disk"),
+};
+
 /** Returns one problem for reads and one for writes, if they fail for some keys, each with its most common reason. */
-export function findClientProblems({ coordinator: { cluster }, levels, logs }: ServingNode): readonly ClientProblem[] {
-  const { replicas, topology: { nodes, replicaSets: { replicaSets } } } = cluster;
+export function findClientProblems(node: ServingNode): readonly ClientProblem[] {
+  const { coordinator: { cluster }, levels, logs, dataStore, peers } = node;
+  const { nodes, replicaSets: { replicaSets } } = cluster.topology;
+  const isFull = (index: number) =>
+    index === 0
+      ? dataStore.diskIsFull === true
+      : cluster.replicas[index]!.up && peers.find(addressOf(nodes[index]!))?.report?.capacity?.disk?.isFull === true;
+  const replicas = cluster.replicas.map(({ name, rack, up, outage }, index) => {
+    return { name, rack, up, outage: outage ?? (isFull(index) ? fullDisk : undefined) };
+  });
   return ([["reads", Kinds.Reads, levels.read], ["writes", Kinds.Writes, levels.write]] as const).flatMap(
     ([what, kind, level]): ClientProblem[] => {
       if (cluster.noQuorum !== undefined) {
@@ -44,7 +64,8 @@ export function findClientProblems({ coordinator: { cluster }, levels, logs }: S
       // For this node, `up` is about its datastore.
       const down = nodes.filter(({ index }) => index > 0 && needed.has(index) && !replicas[index]!.up).map(machineOf);
       const remedy = down.length > 0 ? `Start ${[...new Set(down)].sort().join(", ")}.` : undefined;
-      return [{ what, isForAllKeys: failing.length === replicaSets.length, reason, remedy }];
+      const lacksRoom = kind === Kinds.Writes && needed.values().some(isFull);
+      return [{ what, isForAllKeys: failing.length === replicaSets.length, reason, remedy, lacksRoom }];
     },
   );
 }

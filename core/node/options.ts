@@ -155,7 +155,7 @@ export interface NodeParts {
   readonly settingsFile?: SettingsFile | undefined;
   /** The folder for temporary files. Default: the system's. */
   readonly dataFolder?: string | undefined;
-  readonly readCapacity?: (() => Capacity) | undefined;
+  readonly readCapacity?: (() => Capacity | undefined) | undefined;
   /** The transport between this node and its peers. */
   readonly transport: Transport;
   /** The networks of `listen` and `listenTls`. Default: `transport`. */

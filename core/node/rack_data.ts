@@ -20,7 +20,10 @@ import { digestOf } from "../contracts/precedence.ts";
 import { feedLogsOf, type FeedNode } from "./feed_logs.ts";
 
 interface RackNode extends FeedNode {
-  readonly parts: { readonly dataFolder?: string | undefined; readonly readCapacity?: (() => Capacity) | undefined };
+  readonly parts: {
+    readonly dataFolder?: string | undefined;
+    readonly readCapacity?: (() => Capacity | undefined) | undefined;
+  };
   readonly partitioner: Partitioner;
   readonly peers: Peers;
   readonly dataStore: RackData["store"];
@@ -86,7 +89,7 @@ export function rackDataOf(node: RackNode): RackData {
       return node.dataStore;
     },
     logs: feedLogsOf(node, askAt),
-    openSpool: () => openSpool(node.parts.dataFolder, node.parts.readCapacity?.().disk),
+    openSpool: () => openSpool(node.parts.dataFolder, node.parts.readCapacity?.()?.disk),
   };
 }
 

@@ -80,8 +80,10 @@ export class ServiceLevel {
     if (2 * (this.#otherLevels().length + 1) < size) return 0;
     const problems = insight.findClientProblems();
     // Waiting makes no room in a full datastore, so a start is over if nothing else is missing.
+    const isFull = problems.some(({ lacksRoom }) => lacksRoom) ||
+      replicas.some(({ up, outage }) => up && outage?.kinds === Kinds.Writes);
     this.#hasStarted ||= logs.status.hasCaughtUp && logs.formation.whyUnformed === undefined &&
-      shareOf("reads", problems) === 2 && replicas.some(({ up, outage }) => up && outage?.kinds === Kinds.Writes);
+      shareOf("reads", problems) === 2 && isFull;
     return this.#hasStarted ? shareOf("reads", problems) + shareOf("writes", problems) : 0;
   }
 

@@ -235,7 +235,7 @@ testOnSmallDisk("status warns while writes still work, and says when the disk is
   await using node = await start(disk);
   using client = await RespClient.connect(node.port);
   const status = async () => (await folder.run("status", ...statsOf(node))).stdout;
-  const share = ({ usedBytes, limitBytes } = node.running.node.parts.readCapacity!().disk!) => usedBytes / limitBytes;
+  const share = ({ usedBytes, limitBytes } = node.running.node.parts.readCapacity!()!.disk!) => usedBytes / limitBytes;
   for (let i = 0; share() < 0.92; i++) assertEquals((await client.call("SET", i, VALUE)).text, "OK");
   assertMatch(await status(), /its disk is 9\d% full/);
   assertGreater(await fillWithKeys(client, "k"), 100);

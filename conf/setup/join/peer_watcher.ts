@@ -105,8 +105,8 @@ export class PeerWatcher {
     const isAgreed = members.length === 1 || node.map.map?.members.length === members.length;
     const behind = topology.owners.find((owner) => logs.status.hasAllKeysAt(owner) === false);
     // A full or slow node and missing founders must not block joins, because more nodes are the remedy.
-    const needsNodes = node.dataStore.diskIsFull || logs.status.ownFault !== undefined ||
-      logs.formation.founders.length > 0;
+    const lacksRoom = node.dataStore.diskIsFull || node.insight.findClientProblems().some(({ lacksRoom }) => lacksRoom);
+    const needsNodes = lacksRoom || logs.status.ownFault !== undefined || logs.formation.founders.length > 0;
     const unready = needsNodes && logs.status.hasCaughtUp ? undefined : whyNotReady(node);
     return ringChanges.notice?.text ?? (isAgreed ? undefined : "the ring is changing") ??
       (behind && `${addressOf(behind)} is copying keys`) ?? (unready && `${self.address} isn't ready: ${unready}`);

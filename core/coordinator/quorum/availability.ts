@@ -47,7 +47,7 @@ function commonFailure(
 /** Why requests of a kind, `Reads` or `Writes`, fail now for the keys of a shard; undefined if they don't. */
 export function failureAt(
   { local, remote, nearest }: ReplicaSet,
-  replicas: readonly Replica[],
+  replicas: readonly Pick<Replica, "name" | "rack" | "up" | "outage">[],
   kind: Kinds,
   level: Consistency,
 ): Failure | undefined {

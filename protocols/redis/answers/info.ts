@@ -288,10 +288,13 @@ function cpu({ processInfo }: NodeView): Entries {
 function dynomite(node: NodeView): Entries {
   const { dataStore, options, levels, processInfo, workers, datacenters, ring: { isPartitioned } } = node;
   const keys = dataStore.keyCount?.();
+  const failing = new Set(node.insight?.findClientProblems().map(({ what }) => what));
+  if (node.insight?.isMemoryFull()) failing.add("writes");
   const { heapBytes, externalBytes, rssBytes } = processInfo.memory();
   return [
     ["datastore", dataStore.name],
     ["datastore_up", dataStore.up ? 1 : 0],
+    ["failing_requests", [...failing].join() || "none"],
     ...(keys === undefined ? [] : [["datastore_keys", keys] as const]),
     ["process_memory", heapBytes + externalBytes],
     ["process_memory_rss", rssBytes],

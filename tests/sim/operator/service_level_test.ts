@@ -1,5 +1,9 @@
 /** Which nodes of a cluster with `--host` pass `/readyz` during a fault. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
+import { describeTopology, ringOf } from "../../../core/admin/cluster.ts";
+import { renderMetrics } from "../../../core/admin/metrics.ts";
+import { findCapacity } from "../../../core/admin/ring.ts";
+import { judge } from "../../../core/admin/verdict.ts";
 import { describeReply } from "../../support/concurrent_client.ts";
 import type { Machine } from "./machine.ts";
 import { found } from "./simulate.ts";
@@ -46,9 +50,41 @@ testOn("nodes stay ready when all disks are full, also after a restart", 3, [800
   assertEquals(await call(world.machines[0]!, "DEL", "key0"), "1");
 });
 
+/** What `status`, the metric and INFO say about a node's writes: true if they fail. */
+async function verdicts(machine: Machine): Promise<boolean[]> {
+  const node = machine.node!;
+  const { status } = judge(describeTopology(ringOf(node), "murmur", undefined), await findCapacity(node));
+  return [
+    status === "failing",
+    renderMetrics(node).includes('dynomite_requests_failing{class="write"} 1'),
+    (await call(machine, "INFO", "dynomite")).includes("failing_requests:writes"),
+  ];
+}
+
 testOn("a node isn't ready when only its disk is full", 3, [500, 4000, 4000], async (world) => {
   await fill(world, 1);
   assertEquals(readiness(world), [false, true, true]);
+  for (const machine of world.machines) {
+    assertEquals(await call(machine, "SET", "key0", "x".repeat(2_000)), "OK");
+    assertEquals(await verdicts(machine), [false, false, false]);
+  }
+});
+
+testOn("a node with room reports that two full disks make its writes fail", 3, [500, 500, 4000], async (world) => {
+  const third = world.machines[2]!;
+  await fill(world, 2);
+  assertMatch(await call(third, "SET", "more", "x"), /OOM/);
+  for (const machine of world.machines) assertEquals(await verdicts(machine), [true, true, true]);
+  assertMatch(third.node!.insight.whyNotReady()!, /^writes fail: write needs 2 of 3 racks, .* has a full disk, /);
+  assertEquals(readiness(world), [true, true, true]);
+  await third.stop();
+  third.start();
+  assert(await world.until(() => readiness(world).every(Boolean), 30_000));
+
+  for (const { volume } of world.machines) volume.store.disk!.capacity = 4000 * KB;
+  assert(await world.until(() => third.node!.insight.whyNotReady() === undefined, 30_000));
+  assertEquals(await call(third, "SET", "more", "x"), "OK");
+  assertEquals(await verdicts(third), [false, false, false]);
 });
 
 testOn("nodes stay ready when a shard is lost, but don't become ready", 1, [4000, 4000, 4000], async (world) => {

@@ -10,7 +10,7 @@ Deno.test("findLimits() names what is nearly used up, but not memory that makes 
     "a certificate expires in 3 days",
   ]);
   assertEquals(find({ disk: { ...use, isFull: true }, expiresAt: -1 }), [
-    "its disk is full!",
+    "its disk is full",
     "a certificate has expired!",
   ]);
 });
