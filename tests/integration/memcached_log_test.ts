@@ -140,17 +140,20 @@ testWith(
   "a Memcached server that doesn't list its keys is logged, and serves without logs",
   async () => {
     await using server = await startMemcached({ args: ["-X"] });
+    await using otherServer = await startMemcached();
     const logger = new RecordingLogger();
-    const other = {
-      name: "other",
-      host: "127.0.0.1",
-      port: freePort(),
-      rack: "other",
-      datacenter: "localdc",
-      tokens: [0],
-    };
+    const host = "127.0.0.1";
+    const dynSeeds = ["a", "b"].map((rack) => {
+      return { name: rack, host, port: freePort(), rack, datacenter: "localdc", tokens: [0] };
+    });
     const levels = { readConsistency: Consistency.One, writeConsistency: Consistency.One };
-    await using node = await startEngineNode(server, { ...settings, ...levels, dynSeeds: [other] }, { logger });
+    const [own, other] = dynSeeds.map(({ port, rack, tokens }) => {
+      return { ...settings, ...levels, rack, tokens, dynSeeds, dynListen: { kind: "tcp", host, port } } as const;
+    });
+    const nodes = await Promise.all([startEngineNode(server, own, { logger }), startEngineNode(otherServer, other)]);
+    await using node = nodes[0];
+    await using _other = nodes[1];
+    await until("its seed has answered", () => node.running.node.logs.routing.whyNoKeys === undefined);
     assert(
       logger.lines.some((line) => /^error: .* expected Memcached 1.6 .* not allowed/.test(line)),
       `${logger.lines}`,

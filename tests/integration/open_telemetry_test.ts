@@ -54,6 +54,7 @@ Deno.test("a traced request is exported as a span, with a child span for each re
   tokens: 0
   read_consistency: dc_one
   write_consistency: dc_one
+  replication: leaderless
   dyn_seeds:
   - 127.0.0.1:${deadPort}:rack2:localdc:0
   servers:

@@ -142,7 +142,7 @@ Deno.test("a node whose certificate has the wrong name is reported, and answers 
   await using folder = new CertificateFolder();
   const settings = await Promise.all([undefined, undefined, ["10.0.0.9"]].map(async (hosts, i) => {
     const { authorities, ...files } = folder.write(`${i}`, await authority.issue(hosts));
-    return { ...files, tlsCaFile: authorities };
+    return { ...files, tlsCaFile: authorities, replication: "leaderless" } as const;
   }));
   const { nodes, logger } = await startRacks(settings);
   await using first = nodes[0]!;

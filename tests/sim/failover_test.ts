@@ -242,6 +242,7 @@ Deno.test("a node starts if the host name of a seed is unknown, and follows late
     const conf: Conf = {
       ...defaultConf(),
       ...DC_ONE,
+      replication: "leaderless",
       insecure: true,
       listen: { kind: "tcp", host, port: 8102 },
       dynListen: { kind: "tcp", host, port: 8101 },

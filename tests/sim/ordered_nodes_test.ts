@@ -99,7 +99,7 @@ Deno.test("no warning asks for a repair of keys that the start of the logs will 
   await using cluster = await SimCluster.start(racks(3), { seed: 3, delayMs: 1, conf: { replication: "ordered" } });
   for (const node of [0, 1, 2]) await cluster.crash(node);
   await cluster.restart(0);
-  await cluster.call(0, "SET", "a", "1");
+  await cluster.engine(0, "SET", "a", "1");
   for (const node of [1, 2]) await cluster.restart(node);
   await agreeOn(cluster, "1", "GET", "a");
   const cures = cluster.logger.lines.flatMap((line) => /is missing all earlier keys until (.*)/.exec(line)?.[1] ?? []);
@@ -113,9 +113,10 @@ Deno.test("a node that starts before the last one doesn't let clients wait for l
   const before = cluster.clock.now();
   await cluster.restart(1);
   assert(cluster.clock.now() - before < 8000, `${cluster.clock.now() - before} ms`);
-  assertEquals(await cluster.call(1, "SET", "a", "1"), "OK");
+  assertStringIncludes(await cluster.call(1, "SET", "a", "1"), "10.0.0.3:8101, which may have it, hasn't answered");
   await cluster.restart(2);
   await cluster.ready(20_000);
+  assertEquals(await cluster.call(1, "SET", "a", "1"), "OK");
   assertEquals(await cluster.call(2, "GET", "a"), "1");
 });
 
