@@ -67,7 +67,7 @@ import {
   withoutWorkers,
 } from "./own_workers.ts";
 import type { PeerPort } from "./peer_port.ts";
-import { PeerWatcher } from "./peer_watcher.ts";
+import { PeerWatcher, probeAtStart } from "./peer_watcher.ts";
 import { secretsOf } from "../../../core/contracts/secrets.ts";
 import { withChanges } from "../../options/cluster_options.ts";
 
@@ -107,6 +107,8 @@ export class JoinedNode implements RunningNode {
   #corrected: NodeFile | undefined;
   /** The last probe from another cluster that expects one of its members at this address. */
   #missed: { readonly by: string; readonly until: number } | undefined;
+  /** The node of a founder, from the check of its data until it serves. */
+  #founding: RunningNode["node"] | undefined;
   #inspection: Promise<{ readonly hasKeys: boolean } | undefined> | undefined;
   /** Subscriptions outlast a restart within the process. */
   readonly #subscriptions = new Set<{ readonly listener: (event: NodeEvent) => void; cancel(): void }>();
@@ -247,7 +249,11 @@ export class JoinedNode implements RunningNode {
         client: state.name === "running" ? this.node.stallGuard?.receive(call) : undefined,
       };
     }
-    if (state.name !== "running" || !this.node.map.isOpen) return this.#joiner.answer(call);
+    if (state.name !== "running" || !this.node.map.isOpen) {
+      const answer = this.#joiner.answer(call);
+      this.#checkFounding();
+      return answer;
+    }
     if (call.type === "search" && areOtherClusters(call.clusterId, this.node.map.cluster)) {
       void this.#onMissed(call.address, true);
     }
@@ -259,7 +265,10 @@ export class JoinedNode implements RunningNode {
    */
   async #onMissed(by: string, hasSecret: boolean): Promise<void> {
     const state = this.#state;
-    if (state.name !== "running") return this.#joiner.onMissed(by);
+    if (state.name !== "running") {
+      this.#joiner.onMissed(by);
+      return this.#checkFounding();
+    }
     if (this.#loaded.conf.newCluster || this.#file.members.length > 0) return;
     const { clock, logger } = this.#parts;
     // These probes are unauthenticated, so concurrent ones share a single datastore query.
@@ -276,6 +285,11 @@ export class JoinedNode implements RunningNode {
     }
     if (clock.now() >= (this.#missed?.until ?? -Infinity)) logger.error("{reason}", { reason: describeMissed(by) });
     this.#missed = { by, until: clock.now() + MISSED_MS };
+  }
+  /** A probe prevents the founding until the node serves, even if it has keys. */
+  #checkFounding(): void {
+    const { expectedBy } = this.#joiner;
+    if (expectedBy !== undefined) this.#founding?.map.stop(describeMissed(expectedBy));
   }
 
   // ---- Starting
@@ -299,7 +313,9 @@ export class JoinedNode implements RunningNode {
     for (let isDamaged = false; this.#state.name !== "stopped";) {
       const hasLostData = this.#corrected !== undefined && this.#corrected.place === undefined;
       [this.#file, this.#corrected] = [this.#corrected ?? this.#file, undefined];
-      const { progress } = this.#machine;
+      const { progress, worker } = this.#machine;
+      const expects = this.#file.place !== undefined && worker?.assignment === undefined;
+      using _probes = probeAtStart(expects ? this.#file.members : [], this.#file.cluster, this.#parts);
       await progress?.open(this.#confOf(this.#loaded));
       await using _statsPort = progress && { [Symbol.asyncDispose]: () => progress.close() };
       await this.#arrive(secret);
@@ -431,15 +447,19 @@ export class JoinedNode implements RunningNode {
           check: (map) => this.#checkData(map),
         },
         needsEmptyDatastore: how === "admitted",
-        onDataAccepted: (node) =>
+        onDataAccepted: (node) => {
+          if (how === "founded") this.#founding = node;
+          this.#checkFounding();
+          if (node.map.refusal !== undefined) throw new Error(node.map.refusal);
           this.#machine.worker?.onDataAccepted(
             this.#assignmentOf(node, conf, { ...this.#file, members: [...members] }),
-          ),
+          );
+        },
         freeStatsPort: () => this.#machine.progress?.close(),
         replace: this.replace,
         notices: this.notices,
       },
-    });
+    }).finally(() => this.#founding = undefined);
     for (const subscription of this.#subscriptions) subscription.cancel = running.subscribe(subscription.listener);
     const stopWatching = watcher.start(running.node);
     void running.finished.then(stopWatching);

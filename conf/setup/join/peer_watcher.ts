@@ -5,9 +5,11 @@ import { whyNotReady } from "../../../core/node/readiness.ts";
 import { refusalOf } from "../../../core/node/ring_changes.ts";
 import { isSamePlace, type NodeDescription, sharesToken } from "../../../core/ring/topology.ts";
 import { machineOf } from "../../../core/ring/worker_tokens.ts";
+import { within } from "../../../core/system/clock.ts";
 import { addressOf } from "../../../core/system/transport.ts";
 import { parseAddress } from "../../../gossip/node_description.ts";
 import {
+  type Answer,
   areOtherClusters,
   callAll,
   CallError,
@@ -16,23 +18,27 @@ import {
   type JoinParts,
   type Member,
 } from "../../../gossip/join/calls.ts";
-import { type ClusterState, memberOf } from "../../../gossip/join/places.ts";
+import { type ClusterState, firstWorkers, memberOf } from "../../../gossip/join/places.ts";
 import type { PeerPort } from "./peer_port.ts";
 
 const SEARCH_MS = 700;
+/** After this time, a probe uses the last known addresses of a name. */
+const LOOKUP_MS = 100;
+
+type Parts = JoinParts & PeerPort;
 
 export class PeerWatcher {
   #node!: Node;
-  readonly #parts: JoinParts & PeerPort;
+  readonly #parts: Parts;
   /** The other members at the start, as long as they are in the ring. */
   #seeds: readonly Member[];
   /** While a member is missing: maps each probed address to the addresses of the nodes that answered there. */
   readonly #found = new Map<string, readonly string[]>();
-  /** The addresses of the calls that are under way. */
-  readonly #calling = new Set<string>();
+  /** The addresses of the greetings that are under way. */
+  readonly #greeting = new Set<string>();
   #downSince = new Map<string, number>();
 
-  constructor(members: readonly Member[], parts: JoinParts & PeerPort) {
+  constructor(members: readonly Member[], parts: Parts) {
     this.#parts = parts;
     // After a move, another node may have had this address.
     this.#seeds = members.filter((member) => addressOf(member) !== parts.self.address);
@@ -127,25 +133,56 @@ export class PeerWatcher {
       ? []
       : [...downMs.keys(), ...unknown].filter(isCallable);
     for (const address of this.#found.keys()) if (!addresses.includes(address)) this.#found.delete(address);
-    for (const address of addresses) if (!this.#calling.has(address)) void this.#call(address, downMs.has(address));
+    for (const address of addresses) {
+      if (downMs.has(address) || !this.#greeting.has(address)) void this.#call(address, downMs.has(address));
+    }
   }
   async #call(address: string, isMember: boolean): Promise<void> {
-    const { self, reportMissing } = this.#parts;
+    const { self } = this.#parts;
     const clusterId = this.#node.map.cluster || undefined;
-    this.#calling.add(address);
-    const results = await callAll(
-      this.#parts,
-      address,
-      isMember ? { type: "search", ...self, clusterId } : { type: "hello", ...self },
-    );
-    if (isMember && results.some((result) => result instanceof CallError && result.hasOtherSecret)) {
-      await reportMissing(address);
-    }
-    this.#calling.delete(address);
-    const found = results.filter(isAnswer)
-      .filter((node) =>
-        node.id !== self.id && node.datacenter !== undefined && !areOtherClusters(node.clusterId, clusterId)
-      );
+    const answers = await (isMember ? probe(this.#parts, address, clusterId) : this.#greet(address));
+    const found = answers.filter((node) => node.id !== self.id && hasPlace(node, clusterId));
     this.#found.set(address, found.map((node) => node.address));
   }
+  async #greet(address: string): Promise<Answer[]> {
+    this.#greeting.add(address);
+    const results = await callAll(this.#parts, address, { type: "hello", ...this.#parts.self });
+    this.#greeting.delete(address);
+    return results.filter(isAnswer);
+  }
+}
+
+/**
+ * Probes the stored members while a node starts, each until it answers with its place. When a whole cluster restarts,
+ * a founder that has lost its disk is ready sooner than the members.
+ */
+export function probeAtStart(members: readonly Member[], clusterId: string | undefined, parts: Parts): Disposable {
+  const missing = new Set(firstWorkers(members).map(addressOf).filter(isCallable));
+  const probeAll = () =>
+    missing.forEach(async (address) => {
+      if ((await probe(parts, address, clusterId)).some((node) => hasPlace(node, clusterId))) missing.delete(address);
+    });
+  probeAll();
+  return { [Symbol.dispose]: parts.clock.every(SEARCH_MS, probeAll) };
+}
+
+/**
+ * Tells the node at a member's address that this cluster expects it, so that it founds no other. A new node listens for
+ * only a few probes. So a probe waits neither for the previous one, which may hang at an outdated IP address, nor for a
+ * slow name server.
+ */
+async function probe(parts: Parts, address: string, clusterId: string | undefined): Promise<Answer[]> {
+  const { self, call, clock, reportMissing } = parts;
+  const resolve = async (host: string) => {
+    let found: readonly string[] = [];
+    await within(parts.resolve(host).then((addresses) => found = addresses), LOOKUP_MS, clock);
+    return found;
+  };
+  const results = await callAll({ call, resolve }, address, { type: "search", ...self, clusterId });
+  if (results.some((result) => result instanceof CallError && result.hasOtherSecret)) await reportMissing(address);
+  return results.filter(isAnswer);
+}
+
+function hasPlace({ datacenter, clusterId }: Answer, ownCluster: string | undefined): boolean {
+  return datacenter !== undefined && !areOtherClusters(clusterId, ownCluster);
 }

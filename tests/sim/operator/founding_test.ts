@@ -81,3 +81,67 @@ for (const [name, flags] of [["one rack", inRacks("a", "a", "a")], ["spares", [{
     assertEquals(await write(founder), "OK");
   });
 }
+
+// ---- A founder that has lost its disk
+/** Runs a cluster that began with one node, whose command has no `--join`. That node is down, and its disk is empty. */
+function testLostDisk(name: string, flags: Settings, run: (world: World, founder: Machine) => Promise<void>) {
+  Deno.test(name, async () => {
+    const world = new World({ copies: 3, nodes: 3, store: "file", commands: "first" }, 1);
+    const [founder, ...others] = [world.addMachine(), world.addMachine(), world.addMachine()] as const;
+    founder.start({ secret: world.secret });
+    for (const machine of others) machine.start(machine.flags = { secret: world.secret, join: `${founder}` });
+    const scenario = async () => {
+      assert(await world.until(() => world.machines.every(isReady), 60_000));
+      assertEquals(await write(founder), "OK");
+      await world.sleep(2_000);
+      world.cluster = founder.node!.map.cluster;
+      founder.kill();
+      [founder.volume, founder.flags] = [world.createVolume(), flags];
+      await run(world, founder);
+    };
+    await world.check(scenario(), 300_000);
+  });
+}
+/** Waits until the node has exited or serves, and returns which. */
+async function outcomeOf(world: World, machine: Machine): Promise<string> {
+  while (machine.isUp && machine.node === undefined) await world.sleep(1);
+  return machine.process!.error ?? (machine.node!.map.cluster === world.cluster ? "rejoined" : "a second cluster");
+}
+const REFUSED = /belongs to a cluster that expects a member at this address/;
+
+for (const [name, flags] of [["without", {}], ["with", { secret: "the-secret-of-the-cluster" }]] as const) {
+  testLostDisk(
+    `members that start with an empty founder find it, ${name} the secret`,
+    flags,
+    async (world, founder) => {
+      const others = world.machines.slice(1);
+      for (const machine of others) machine.kill();
+      // Alone, a member waits seconds for the others before it serves.
+      world.partition((a, b) => a !== founder && b !== founder);
+      for (const machine of others) machine.start();
+      await world.sleep(100);
+      founder.start();
+      await world.sleep(2_400);
+      world.isolate([]);
+      assertMatch(await outcomeOf(world, founder), name === "with" ? /^rejoined$/ : REFUSED);
+    },
+  );
+}
+
+testLostDisk("a probe that arrives after the decision to found still prevents it", {}, async (world, founder) => {
+  world.isolate([founder]);
+  // The data file is opened after the decision.
+  const { files } = founder.volume.store.disk!;
+  const open = files.open;
+  files.open = (...args) => {
+    files.open = open;
+    founder.process!.port!.handler.onMissed("10.0.0.2");
+    return files.open(...args);
+  };
+  founder.start();
+  assertMatch(await outcomeOf(world, founder), REFUSED);
+
+  world.isolate([]);
+  founder.start({ secret: world.secret, join: `${world.machines[1]}` });
+  assertEquals(await outcomeOf(world, founder), "rejoined");
+});
