@@ -16,7 +16,7 @@
  * A node that is down keeps its tokens; one that left loses them at once. A forgotten node leaves a tombstone, so that
  * an old copy of its state doesn't bring it back. The nodes that it had replaced are forgotten with it.
  */
-import type { Standing } from "../core/contracts/gossip_port.ts";
+import { isRival, type Standing } from "../core/contracts/gossip_port.ts";
 import type { Clock } from "../core/system/clock.ts";
 import type { Logger } from "../core/system/logger.ts";
 import { type NodeState, readState } from "../core/contracts/node_state.ts";
@@ -375,7 +375,7 @@ export class Membership {
       });
     }
     // While a node asks for the place of a member, the ring also depends on the links.
-    this.#isRingStale = candidates.some(({ standing, isDown }) => standing === "candidate" && !isDown);
+    this.#isRingStale = candidates.some(({ standing, isDown }) => isRival(standing) && !isDown);
     const claims = this.#isRingStale
       ? candidates.map((one) => ({ ...one, isRunning: isRunning!(one.node) }))
       : candidates;

@@ -3,6 +3,7 @@
  * member in the roster owns it as long as that member is up. Otherwise the node that started last wins, which is how a
  * replacement claims the place of a dead node. All nodes reach the same result from the same endpoint states.
  */
+import { isRival } from "../core/contracts/gossip_port.ts";
 import type { Logger } from "../core/system/logger.ts";
 import { isContact, type NodeDescription } from "../core/ring/topology.ts";
 import { addressOf } from "../core/system/transport.ts";
@@ -131,7 +132,7 @@ function tokenKeys({ datacenter, rack, tokens }: NodeDescription): string[] {
 
 function rankOf({ standing, isDown, isRunning }: RackClaim): number {
   if (standing === "replaced") return 0;
-  if (standing === "candidate") return isDown || isRunning ? 1 : 3;
+  if (isRival(standing)) return isDown || isRunning ? 1 : 3;
   return 2;
 }
 function isNewer(a: RackClaim, b: RackClaim): boolean {

@@ -38,7 +38,12 @@ export interface GossipPort extends GossipReceiver {
 
 /**
  * A node's status in the place that it claims, determined by the id of its data (replication/cluster/roster.ts). A
- * candidate asks to replace the member there. "unlisted": no id is recorded for that place, so the tokens alone
- * identify its node.
+ * candidate asks to replace the member there. A successor needs no admission, because that member's data was volatile.
+ * "unlisted": no id is recorded for that place, so the tokens alone identify its node.
  */
-export type Standing = "member" | "candidate" | "replaced" | "unlisted";
+export type Standing = "member" | "candidate" | "successor" | "replaced" | "unlisted";
+
+/** True for a node that claims the place of a member with other data. It gets it only if that member isn't running. */
+export function isRival(standing: Standing | undefined): boolean {
+  return standing === "candidate" || standing === "successor";
+}

@@ -15,7 +15,7 @@ export interface MapStore {
    * after `read`.
    */
   readonly isDurable: boolean;
-  /** True if the datastore can lose the map and the stored logs, and keep the keys. */
+  /** True if the datastore can lose or refuse the map and the stored logs, and keep the keys. */
   readonly isEvictable?: boolean;
   /**
    * Call when the map contains a vote of this process. Until then, a map that wasn't durable isn't durable at the next

@@ -62,10 +62,12 @@ export class StoredMap {
 
   /** To be called when the datastore has started. If it doesn't answer, its keys aren't used until it has. */
   async open(): Promise<void> {
-    const { options: { logs }, parts: { clock }, localStore } = this.#node;
+    const { options: { logs }, parts, parts: { clock }, localStore } = this.#node;
     await within(this.#findUse(), READ_MS_MAX, clock);
     if (this.#use !== "yes") return await this.keeper.checkLoneUse();
     await within(this.keeper.check(), READ_MS_MAX, clock);
+    // Gossip needs a member id from its first message, also if no map was read.
+    parts.onMapChange?.();
     if (logs?.areOffered) localStore.isChecked = this.keeper.isOpen && !this.#mayLackKeys;
   }
   async #findUse(): Promise<void> {

@@ -171,3 +171,120 @@ Deno.test("a running node with keys in memory stays outside a cluster that finds
   assertStringIncludes(cluster.logger.lines.join("\n"), "not joining: the cluster would replace this node's 1 key");
   assertEquals(await write(cluster, 0, "new"), "OK");
 });
+
+// ---- Volatile data
+/** Nodes in memory, or in front of servers. */
+async function volatile(locations: NodeLocation[], conf: Partial<Conf>, hasRedis = false): Promise<SimCluster> {
+  const options = { hasRedis, delayMs: 1, splitsOnceIn: 0, conf: { ...quorum, ...conf } };
+  const cluster = await SimCluster.start(locations, options);
+  await cluster.ready();
+  assertEquals(await write(cluster, 0, "old"), "OK");
+  await cluster.clock.run(2_000);
+  return cluster;
+}
+/** Makes the seeds of a node list `host` in the place of 10.0.0.2. */
+function listInstead(cluster: SimCluster, index: number, host: string): Promise<unknown> {
+  const { conf, running } = cluster.nodes[index]!;
+  const dynSeeds = conf.dynSeeds.map((seed) => seed.host === "10.0.0.2" ? { ...seed, host, name: host } : seed);
+  return running.reload({ ...conf, dynSeeds });
+}
+const isReady = (cluster: SimCluster, index: number) => () =>
+  nodeOf(cluster, index).insight.whyNotReady() === undefined;
+
+for (const [name, conf] of Object.entries({ seeds: {}, gossip })) {
+  for (const hasRedis of [false, true]) {
+    const store = hasRedis ? "in front of Redis" : "in memory";
+    Deno.test(`an empty node doesn't displace a running member ${store} (${name})`, async () => {
+      await using cluster = await volatile(racks(1, 2), conf, hasRedis);
+      await assertRejects(() => cluster.add(racks(1, 2)[1]!, [0]), Error, "the member 10.0.0.2:8101 is running");
+      await cluster.clock.run(5_000);
+      assertEquals([await valuesAt(cluster, 0), await valuesAt(cluster, 1)], ["old", "old"]);
+    });
+  }
+
+  Deno.test(`a node in memory restarts without a majority, and is protected again once it has one (${name})`, async () => {
+    await using cluster = await volatile(racks(1, 3), conf);
+    const key = keys.find((key) => cluster.ownerOf(key) === 1)!;
+    for (const index of [1, 2]) await cluster.crash(index);
+    await cluster.restart(1);
+    await cluster.clock.run(5_000);
+    assertEquals(await cluster.call(0, "SET", key, "new"), "OK");
+    await cluster.restart(2);
+    await cluster.ready();
+    await cluster.clock.run(5_000);
+    await assertRejects(() => cluster.add(racks(1, 3)[1]!, [0]), Error, "the member 10.0.0.2:8101 is running");
+    assertEquals(await cluster.call(0, "GET", key), "new");
+  });
+
+  for (const [layout, locations] of [["one rack", racks(1, 3)], ["three racks", racks(3)]] as const) {
+    Deno.test(`a node in memory returns at a new address without an operator, in ${layout} (${name})`, async () => {
+      await using cluster = await volatile(locations, conf);
+      await cluster.crash(1);
+      if (name === "seeds") { for (const index of [0, 2]) await listInstead(cluster, index, "10.0.0.4"); }
+      await cluster.add(locations[1]!, [0, 2]);
+      await cluster.clock.until(isReady(cluster, 3), 15_000);
+      await cluster.clock.run(2_000);
+      assertEquals(await valuesAt(cluster, 0), layout === "one rack" ? "nil,old" : "old");
+      assertEquals([await write(cluster, 0, "new"), await valuesAt(cluster, 3)], ["OK", "new"]);
+    });
+  }
+}
+
+Deno.test("a member in memory isn't displaced by seeds that list another node in its place", async () => {
+  await using cluster = await volatile(racks(1, 2), {});
+  await listInstead(cluster, 0, "10.0.0.3");
+  await assertRejects(() => cluster.add(racks(1, 2)[1]!, [0]), Error, "the member 10.0.0.2:8101 is running");
+  await listInstead(cluster, 0, "10.0.0.2");
+  await cluster.ready();
+  assertEquals(await valuesAt(cluster, 0), "old");
+});
+
+Deno.test("a member in memory that was replaced while it was cut off stops when it is back", async () => {
+  await using cluster = await volatile(racks(3), gossip);
+  cluster.nodes[1]!.host.freeze();
+  await cluster.clock.run(15_000);
+  await cluster.add(racks(3)[1]!, [0]);
+  await cluster.clock.until(isReady(cluster, 3));
+  assertEquals(await write(cluster, 0, "new"), "OK");
+  await cluster.clock.run(2_000);
+  cluster.nodes[1]!.host.thaw();
+  await cluster.clock.until(() => cluster.nodes[1]!.running.whyStopped() !== undefined);
+  assertStringIncludes(cluster.nodes[1]!.running.whyStopped()!, "has replaced this node");
+  await cluster.stop(0);
+  assertEquals(await valuesAt(cluster, 3), "new");
+});
+
+Deno.test("a node in memory keeps its own keys when a cluster offers it a member's place", async () => {
+  await using cluster = await volatile(racks(3), gossip);
+  await cluster.stop(2);
+  await cluster.add(racks(3)[2]!, []);
+  assertEquals(await cluster.call(3, "SET", "own", "key"), "OK");
+  const { conf, running } = cluster.nodes[0]!;
+  const seed = { ...racks(3)[2]!, name: "10.0.0.4", host: "10.0.0.4", port: 8101 };
+  await running.reload({ ...conf, dynSeeds: [...conf.dynSeeds.slice(0, 2), seed] });
+  await cluster.clock.run(15_000);
+  assertEquals(await cluster.engine(3, "GET", "own"), "key");
+  assertStringIncludes(cluster.logger.lines.join("\n"), "not joining: the cluster would replace this node's 1 key");
+  assertEquals(await write(cluster, 0, "new"), "OK");
+});
+
+for (const store of ["Redis", "Memcached"]) {
+  Deno.test(`a node whose ${store} server has keys is refused in a member's place`, async () => {
+    const hasRedis = store === "Redis";
+    const conf = { ...quorum, ...gossip, replication: "ordered", dataStore: hasRedis ? "redis" : "memcached" } as const;
+    const options = { hasRedis, hasMemcached: !hasRedis, delayMs: 1, splitsOnceIn: 0, conf };
+    await using cluster = await SimCluster.start(racks(3), options);
+    await cluster.ready();
+    await cluster.clock.run(2_000);
+    await cluster.stop(2);
+    await cluster.add(racks(3)[2]!, [], { enableGossip: false });
+    if (hasRedis) await cluster.call(3, "SET", "own", "key");
+    else await callMemcached(cluster, await connectMemcached(cluster, 3), "set own 0 0 3\r\nkey\r\n");
+    const joining = { ...gossip, dynSeeds: cluster.nodes[0]!.conf.dynSeeds.slice(0, 2) };
+    const refusal = await cluster.reconfigure(3, joining)
+      .then(() => cluster.clock.run(10_000)).then(() => cluster.nodes[3]!.running.whyStopped(), String);
+    assertStringIncludes(refusal ?? "it has joined", "which the cluster would replace");
+    await cluster.reconfigure(3, { ...joining, loseKeys: true });
+    await cluster.clock.until(isReady(cluster, 3));
+  });
+}

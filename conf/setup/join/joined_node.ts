@@ -21,6 +21,7 @@ import type { Notice } from "../../../core/reports/admin_bodies.ts";
 import type { NodeEvent } from "../../../core/node/events.ts";
 import { whyNotSafeToStop } from "../../../core/node/readiness.ts";
 import { type ClusterMap, isMember } from "../../../core/replication/cluster/cluster_map.ts";
+import { isVolatile } from "../../../core/replication/cluster/roster.ts";
 import { FileDamage } from "../../../core/storage/embedded/file/damage.ts";
 import { sleep, SystemClock } from "../../../core/system/clock.ts";
 import { backlogPath, secretPath, workerNodeFile } from "../../../core/system/data_file_names.ts";
@@ -541,7 +542,8 @@ export class JoinedNode implements RunningNode {
     const members = withoutWorkers(ring, workers).filter((member) => addressOf(member) !== this.#parts.self.address);
     const isInMap = map !== undefined && isMember(map);
     const place = isInMap ? this.#arrival.place : state === "LEAVING" ? undefined : this.#file.place;
-    const ids = map && { cluster: place && (cluster || undefined), memberId: place && (memberId || undefined) };
+    const lastingId = memberId && !isVolatile(memberId) ? memberId : undefined;
+    const ids = map && { cluster: place && (cluster || undefined), memberId: place && lastingId };
     const founders = formation.founders.length > 0 ? this.#file.founders : undefined;
     return { ...this.#file, place, members, workers, founders, ...ids };
   }

@@ -4,7 +4,11 @@
  * the members changes that id (admission.ts).
  *
  * A member id is random. When the data moves to another address, `@` and the time of the move are appended, so that
- * files left at the old address no longer count as the member. An in-memory node has no id, and isn't in the roster.
+ * files left at the old address no longer count as the member.
+ *
+ * Data in memory, or in a server without a node file that has the id, is *volatile*: an ordinary restart may lose it.
+ * The next node in its place is a *successor*, which serves at once unless the member is still running. The members
+ * then record its id, and refuse the former one.
  *
  * A node's *place* is its position in the ring: its datacenter, rack and tokens, regardless of its address.
  */
@@ -19,8 +23,20 @@ export interface Roster {
   readonly replaced: readonly string[];
 }
 
-/** The member id of a node whose data doesn't survive a restart. */
+/** What a node announces until it has read its data, and with volatile data, until the cluster version allows an id. */
 export const NO_ID = "";
+
+/** The member id for volatile data with the id `id`, in the form `~data@move@address`. */
+export function volatileId(id: string, address: string): string {
+  return `~${dataOf(id)}@${moveOf(id)}@${address}`;
+}
+export function isVolatile(id: string): boolean {
+  return id.startsWith("~");
+}
+/** True for the id of volatile data whose node had another address. */
+export function wasElsewhere(id: string, address: string): boolean {
+  return isVolatile(id) && !id.endsWith(`@${address}`);
+}
 
 /** The id of the member that has one of the tokens of this location. */
 export function memberAt(roster: Roster | undefined, location: string): string | undefined {
@@ -43,12 +59,12 @@ export function standingOf(roster: Roster | undefined, location: string, id: str
   if (member === id) return "member";
   if (roster.replaced.includes(dataOf(id))) return "replaced";
   if (member === undefined) return "unlisted";
-  if (dataOf(member) !== dataOf(id)) return "candidate";
-  return moveOf(id) > moveOf(member) ? "member" : "replaced";
+  if (dataOf(member) !== dataOf(id)) return isVolatile(member) ? "successor" : "candidate";
+  return moveOf(id) >= moveOf(member) ? "member" : "replaced";
 }
 /** True for a node that may vote and serve as a replica. */
 export function isAdmitted(standing: Standing): boolean {
-  return standing === "member" || standing === "unlisted";
+  return standing !== "candidate" && standing !== "replaced";
 }
 
 /** The member id of data that has moved to another address. `wall` is the current time in ms. */

@@ -5,7 +5,7 @@
  * A node that starts with a member's tokens but with different data, such as an empty disk, is a *candidate*. It
  * forwards requests, but has no vote and no replica, so it never counts toward a quorum. It replaces the member if no
  * acknowledged write can be lost (loss.ts), or if an operator has accepted the loss. The replication logs keep running:
- * to them, the replica has restarted without its data.
+ * to them, the replica has restarted without its data. The successor of volatile data (roster.ts) is only recorded.
  *
  * A *data id* is a random id that a node stores with its data, so a node that has lost its disk has a new one.
  */
@@ -15,7 +15,7 @@ import { identityOf, locationOf } from "../cluster/locations.ts";
 import type { Announcement } from "../cluster/announcement.ts";
 import { findLoss, type Loss, type LossView } from "./loss.ts";
 import type { RingNode } from "../cluster/cluster_config.ts";
-import { dataOf, memberAt, NO_ID, type Roster } from "../cluster/roster.ts";
+import { dataOf, memberAt, NO_ID, type Roster, standingOf } from "../cluster/roster.ts";
 
 /**
  * How many ids of replaced members the roster remembers. A member whose id has been forgotten still can't return as
@@ -69,9 +69,12 @@ export function nextRoster(view: RosterView, ring: readonly RingNode[]): Roster 
   assert(admitted.every(({ node }) => topology.voters.includes(node)), "a candidate replaces only a member");
   const ids = new Map<string, string | undefined>();
   for (const node of topology.nodes) {
-    const id = announcementOf(node)?.status.entered ? announcementOf(node)!.admission?.id : undefined;
+    const { status, admission } = announcementOf(node) ?? {};
+    const id = status?.entered && admission?.id !== NO_ID ? admission?.id : undefined;
     ids.set(identityOf(node), id).set(locationOf(node), id);
   }
+  const succeeded = topology.voters.map(identityOf)
+    .filter((identity) => standingOf(roster, identity, ids.get(identity)) === "successor");
   for (const { node, id } of admitted) ids.set(identityOf(node), id).set(locationOf(node), id);
   const members = ring.map(locationOf).sort()
     .map((location) => ({ location, id: ids.get(location) ?? memberAt(roster, location) ?? NO_ID }))
@@ -80,7 +83,8 @@ export function nextRoster(view: RosterView, ring: readonly RingNode[]): Roster 
   const isSame = members.length === former.length &&
     members.every(({ location, id }, i) => location === former[i]!.location && id === former[i]!.id);
   if (isSame) return roster;
-  const replaced = admitted.map(({ node }) => dataOf(memberAt(roster, identityOf(node))!));
+  const replaced = [...admitted.map(({ node }) => identityOf(node)), ...succeeded]
+    .map((identity) => dataOf(memberAt(roster, identity)!));
   assert(admitted.every(({ node }) => announcementOf(node) === undefined), "a member that is up isn't replaced");
   return { members, replaced: [...replaced, ...roster?.replaced ?? []].slice(0, REPLACED_MAX) };
 }

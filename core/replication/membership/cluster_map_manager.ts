@@ -16,7 +16,7 @@
  * node derives the id from `ClusterConfig.origin` once it has keys, or learns it from a peer.
  */
 import type { LearnedGroups } from "../../contracts/automatic_groups.ts";
-import { describeOutdated, OWN_VERSION } from "../../contracts/cluster_version.ts";
+import { BASE_VERSION, describeOutdated, Feature, OWN_VERSION } from "../../contracts/cluster_version.ts";
 import { hasHomes } from "../../contracts/homes.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
 import { amount } from "../../lib/amounts.ts";
@@ -45,7 +45,7 @@ import {
   withMembers,
   writeMap,
 } from "../cluster/cluster_map.ts";
-import { dataOf, movedId, NO_ID } from "../cluster/roster.ts";
+import { dataOf, movedId, NO_ID, volatileId, wasElsewhere } from "../cluster/roster.ts";
 
 /** The cluster id that a node announces while it has none. */
 export const NO_CLUSTER = "";
@@ -167,17 +167,26 @@ export class ClusterMapManager {
   }
   /** The id that `adopt_data` takes; undefined until a map is stored. */
   get dataId(): string | undefined {
-    return this.#stored.length > 0 ? this.map?.node.id : undefined;
+    return this.#stored.length > 0 && this.#parts.datastore?.mapStore ? this.map?.node.id : undefined;
   }
   /**
-   * This node's id in the roster. A server may keep its data only in memory, so a node in front of a server has an id
-   * only with `host`, which stores it in a file. Undefined with leaderless replication, which has no roster.
+   * This node's id in the roster; undefined with leaderless replication, which has none. A server may keep its data only
+   * in memory, so the id is volatile unless `host` stores it in a file. So is that of lone workers, whose maps end with
+   * each change of their number.
    */
   get memberId(): string | undefined {
-    const { own, isEmbedded, isOrdered, joined } = this.#options;
+    const [{ own, isEmbedded, isOrdered, joined }, { map }] = [this.#options, this];
     if (!isOrdered) return undefined;
-    if (own.loneWorkers !== undefined || !(isEmbedded || joined)) return NO_ID;
-    return this.map === undefined ? joined?.memberId ?? NO_ID : this.map.node.memberId ?? this.map.node.id;
+    const isLasting = own.loneWorkers === undefined && this.#parts.datastore?.mapStore && (isEmbedded || joined);
+    if (map === undefined) return isLasting ? joined?.memberId ?? NO_ID : NO_ID;
+    const id = map.node.memberId ?? map.node.id;
+    if (isLasting) return id;
+    const { agreed = BASE_VERSION } = map.agreement?.version ?? {};
+    return agreed >= Feature.VolatileIds ? volatileId(id, own.address) : NO_ID;
+  }
+  /** True if keys without a map may be those of the member with this id, whose server has dropped the map. */
+  mayHaveKeysOf(memberId = NO_ID): boolean {
+    return this.#parts.datastore?.mapStore?.isEvictable === true && !wasElsewhere(memberId, this.#options.own.address);
   }
   get losesKeys(): boolean {
     return this.#options.losesKeys === true;
@@ -284,7 +293,7 @@ export class ClusterMapManager {
   #newMap(): ClusterMap {
     const { own, joined, tie, isEmbedded } = this.#options;
     const { datastore, random } = this.#parts;
-    if (datastore?.mapStore === undefined) return emptyMap({ ...own, id: NO_ID });
+    if (datastore?.mapStore === undefined) return emptyMap({ ...own, id: randomId(random) });
     const memberId = isEmbedded ? undefined : joined?.memberId;
     const id = memberId === undefined ? randomId(random) : dataOf(memberId);
     return { ...emptyMap({ ...own, id, memberId }), cluster: (joined ?? tie)?.cluster };

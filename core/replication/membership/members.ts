@@ -41,19 +41,19 @@ export class Members {
   /** The member in this place is this node, or is connected to it. */
   isRunning(place: Place): boolean {
     const member = this.#memberAt(place);
-    return member !== undefined && (member.index === 0 ? !this.isCandidate : this.#peers.isMemberConnected(member));
+    if (member === undefined) return false;
+    return member.index === 0 ? this.#reconfigurator.standing === "member" : this.#peers.isMemberConnected(member);
   }
   /** Why the node with this address and id must not run in this place; undefined if it may. */
   findRejection(place: Place, address: string, id: string): Rejection | undefined {
     const member = this.#memberAt(place);
-    const holder = member && addressOf(member) !== address ? addressOf(member) : undefined;
-    if (this.standingOf(place, id) === "replaced") return { reason: "replaced", holder };
-    if (holder === undefined) return undefined;
-    const isTaken = member!.index === 0
-      ? !this.isCandidate && this.idAt(place) !== undefined
-      : this.#peers.findRunningHolder(member!, address, id) !== undefined;
-    if (!isTaken) return undefined;
-    const announced = member!.index === 0 ? this.#reconfigurator.announcement : this.#peers.lastAnnouncementOf(member!);
+    const listed = member && addressOf(member) !== address ? addressOf(member) : undefined;
+    if (this.standingOf(place, id) === "replaced") return { reason: "replaced", holder: listed };
+    if (member === undefined) return undefined;
+    const isSelf = member.index === 0;
+    const holder = isSelf ? this.isRunning(place) && listed : this.#peers.findRunningHolder(member, address, id);
+    if (!holder) return undefined;
+    const announced = isSelf ? this.#reconfigurator.announcement : this.#peers.lastAnnouncementOf(member);
     return { reason: "taken", holder, holderId: announced?.admission?.id };
   }
   /** What may be lost without the member in this place, as a phrase to follow its address; undefined if nothing. */

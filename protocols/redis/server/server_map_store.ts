@@ -22,6 +22,7 @@ export interface ServerMapParts extends Pick<ServerHost, "ask"> {
 export class ServerMapStore implements MapStore {
   admits = (_map: Uint8Array): Promise<boolean> => Promise.resolve(true);
   isDurable = false;
+  isEvictable = false;
   readonly #parts: ServerMapParts;
   #hasWarned = false;
   /** The checksum of the map that the node found first, or wrote last. */
@@ -37,6 +38,7 @@ export class ServerMapStore implements MapStore {
     const reply = await ask(codec.readMapRequest, isBrief);
     if (reply === undefined) return undefined;
     // A server that forbids the script, or lacks the database, has no map.
+    this.isEvictable ||= isRefusal(reply);
     if (reply.kind === ReplyKind.Error) return isRefusal(reply) ? NO_BYTES : undefined;
     const map = new ReplyCursor().begin(reply).value;
     if (!isBrief && this.#checksum === undefined) this.found(map, map.length > 0 ? await this.#readNote() : undefined);

@@ -5,6 +5,6 @@ Deno.test("a join takes few announcements to each node, and most of them don't r
   const nodes = 18;
   const { announcements, announcedBytes } = await joinLargeCluster(nodes);
   assertLess(announcements / nodes, 20);
-  // A node takes about 25 bytes in a ring.
-  assertLess(announcedBytes / announcements, 25 * nodes / 1.5);
+  // A node takes about 80 bytes in a ring and its roster.
+  assertLess(announcedBytes / announcements, 80 * nodes / 3);
 });
