@@ -17,6 +17,7 @@ import { until } from "../support/until.ts";
 
 const REDIS = "redis-server-8.8";
 const JOIN = `--data node.db --join a.example,b.example,c.example --secret ${"5e".repeat(20)}`;
+const NEW_SECRET = "6f".repeat(20);
 const OUTDATED = "this node runs a release before 0.8, the cluster version; upgrade it";
 const LATER = Date.UTC(2100, 0);
 const PIPELINE = 100;
@@ -117,6 +118,10 @@ async function compact(machine: Machine): Promise<void> {
   await until("the compaction has ended", isDone);
 }
 
+function hasDeletedUser({ disk }: Machine): boolean {
+  return /deleted \d+ gone/.test(Deno.readTextFileSync(`${disk}/node.db.cluster`));
+}
+
 for (const hasServers of [false, true]) {
   const name = `nodes return to 0.7 until the upgrade is finished (${hasServers ? "Redis" : "files"})`;
   testWithRelease(PREVIOUS_RELEASE, hasServers ? [REDIS] : [], name, async ({ program: previous }) => {
@@ -148,6 +153,10 @@ for (const hasServers of [false, true]) {
       await untilStatus(c, "Run dynomite finish-upgrade");
 
       using client = await b.connect();
+      await succeed(client, [["ACL", "SETUSER", "gone", "on", "nopass"], ["ACL", "DELUSER", "gone"]]);
+      // Without fingerprints, one node passes the secret on, so the previous release finds it in each node file.
+      await b.shell(`echo ${NEW_SECRET} > new-secret.txt`);
+      await b.succeed("rotate secret new-secret.txt --data node.db");
       const keys = await fill(client, "before");
       if (!hasServers) await Promise.all(nodes.map(compact));
       keys.push(...await fill(client, "after"));
@@ -155,6 +164,7 @@ for (const hasServers of [false, true]) {
 
       // All return at once, so that no upgraded node can supply what the previous release fails to read.
       await Promise.all([a.stop(), b.stop(), c.stop("SIGKILL")]);
+      assertEquals(nodes.map(hasDeletedUser), [true, true, true]);
       await Promise.all(nodes.map((node) => node.start("--data node.db", previous).ready()));
       assertEquals(await contentsAt(c, keys), expected);
       await a.succeed("verify --timeout=30000");
@@ -163,12 +173,13 @@ for (const hasServers of [false, true]) {
       await untilStatus(c, "Run dynomite finish-upgrade");
       await c.succeed("finish-upgrade");
       for (const node of nodes) await node.says("the cluster version is 0.8");
+      await until("the deleted user is dropped", () => !nodes.some(hasDeletedUser));
       await c.stop();
       assertEquals(await c.start("--data node.db", previous).ended, 1);
       assertStringIncludes(c.output, OUTDATED);
       await c.start("--data node.db").ready();
       assertEquals(await contentsAt(c, keys), expected);
-      await machines.get("d").start(`--host d.example ${JOIN}`, previous)
+      await machines.get("d").start(`--host d.example --join a.example --secret ${NEW_SECRET}`, previous)
         .says(OUTDATED);
     });
   });
@@ -183,4 +194,19 @@ testWithRelease(PREVIOUS_RELEASE, [], "a node without files ends after a late do
   assertStringIncludes(node.output, OUTDATED);
   await node.startFromFile();
   await until("the upgraded node is ready", () => node.isReady());
+});
+
+// Release 0.7 would take a recorded id for that of a data file, and ask for an operator's consent after each restart.
+testWithRelease(PREVIOUS_RELEASE, [], "a node in memory restarts beside 0.7, and returns to it", async (release) => {
+  const locations = [0, 2 ** 31].map((token) => ({ rack: "a", tokens: [token] }));
+  await using cluster = await startConfiguredCluster(locations, [], release);
+  const node = cluster.node(1);
+  await node.says("the cluster version is 0.7");
+  for (const launch of [{}, {}, release]) {
+    await node.stop();
+    await node.startFromFile(launch);
+    await until("the node is ready", () => node.isReady());
+    using client = await cluster.node(0).connect();
+    await succeed(client, [..."abcdefgh"].map((key) => ["SET", key, "v"]));
+  }
 });
