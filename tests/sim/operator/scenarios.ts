@@ -104,7 +104,11 @@ export const bugs: readonly OperatorBug[] = [
   },
   {
     description: "members don't call a node that is down",
-    edits: [["../../conf/setup/join/peer_watcher.ts", "if (!this.#calling.has(address))", "if (false)"]],
+    edits: [[
+      "../../conf/setup/join/peer_watcher.ts",
+      "if (downMs.has(address) || !this.#greeting.has(address))",
+      "if (false)",
+    ]],
     scenario: "a node restarts without its files and flags",
     check: "second-cluster",
   },
