@@ -184,7 +184,7 @@ export interface SpanningCodec {
   programOf(request: Request, context: SpanContext): Program | Failure;
   /** Takes well-formed requests with the same database and reply format. They run in order. */
   splitProgramOf(requests: readonly Request[], context: SpanContext): SplitProgram;
-  /** For a valid request that empties databases: its reply. Otherwise undefined. */
+  /** For a valid request that empties or swaps databases: its reply. Otherwise undefined. */
   flushReplyOf(request: Request): Reply | undefined;
   /** True for a scan that makes each node of a rack begin a snapshot. It can be repeated. */
   beginsSnapshot(request: Request): boolean;

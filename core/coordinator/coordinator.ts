@@ -66,7 +66,7 @@ import type { SpanParts } from "./spanning/ranges.ts";
 import { SpanningPrimary } from "./spanning/spanning_primary.ts";
 import { pass } from "./spanning/spanning_request.ts";
 import { untilReady } from "./spanning/until_ready.ts";
-import { beginSnapshots, isAtomicFlush, runFlush } from "./spanning/whole_keyspace.ts";
+import { beginSnapshots, locksAllKeys, runOnAllKeys, untilLockable } from "./spanning/whole_keyspace.ts";
 import { type Relay, relayToAll } from "./subscriber_answers.ts";
 import { TransactionReply } from "./transaction_reply.ts";
 import { TryParts, TryQueue } from "./spanning/try_queue.ts";
@@ -280,8 +280,14 @@ export class Coordinator implements RequestSink {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
     }
     this.#planner.plan(request, client.session, cluster, plan);
-    if (request.command.routing === Routing.AllNodes && isFlush(request.command)) {
-      this.#recordFlush(request, client, plan);
+    if (
+      request.command.routing === Routing.AllNodes && plan.action !== Action.Answer && plan.action !== Action.Refuse
+    ) {
+      const [planner, { session }] = [this.#planner, client];
+      if (isFlush(request.command)) this.#recordFlush(request, client);
+      if (plan.action !== Action.Span && this.#logs && locksAllKeys(this.#logs, planner, request, session)) {
+        return void this.#withAllKeys(request, replies, (parts, copy) => runOnAllKeys(parts, planner, copy, session));
+      }
     }
     switch (plan.action) {
       case Action.Answer:
@@ -300,14 +306,16 @@ export class Coordinator implements RequestSink {
       case Action.Lock:
         return this.#atomic!.lock(request, client, plan);
       case Action.EachLog:
-        return this.#writeAll(request, cluster, replies, plan);
+        return this.#sendToEachLog(request, cluster, replies, plan);
       case Action.EachRack:
         return this.#sendToEachRack(request, replies, plan);
       case Action.Scan: {
-        const number = replies.push(request.quiet);
+        const { level } = plan;
         if (this.#logs?.protocol.spanning?.beginsSnapshot(request)) {
-          void this.#beginSnapshots(request.copy(), plan.level, replies, number);
-        } else this.#scan(request, plan, replies, number);
+          return void this.#withAllKeys(request, replies, (parts, copy) => beginSnapshots(parts, copy, level));
+        }
+        const number = replies.push(request.quiet);
+        this.#scan(request, plan, replies, number);
         return this.#order.sent(request, plan, replies, number);
       }
       case Action.Refuse:
@@ -334,9 +342,9 @@ export class Coordinator implements RequestSink {
     }
   }
 
-  #recordFlush(request: Request, { remote, session }: Client, { action }: Plan): void {
+  #recordFlush(request: Request, { remote, session }: Client): void {
     const { command, database, scope } = request;
-    if (scope !== Scope.Ring || action === Action.Answer || action === Action.Refuse) return;
+    if (scope !== Scope.Ring) return;
     const text = `received ${describeFlush(command, database)}`;
     this.#parts.node.eventLog.record("flush", text, describeClient(remote, session));
     for (const swapped of swappedBy(request)) this.#parts.onSwap?.(swapped);
@@ -706,47 +714,30 @@ export class Coordinator implements RequestSink {
     this.#shrinkScratch();
   }
 
-  #writeAll(request: Request, cluster: ClusterView, replies: ReplyQueue, plan: Plan): void {
+  #sendToEachLog(request: Request, { logs }: ClusterView, replies: ReplyQueue, plan: Plan): void {
     const number = replies.push(request.quiet);
-    if (isAtomicFlush(this.#logs!, request, plan.level)) {
-      return void this.#flush(request.copy(), plan.level, replies, number);
-    }
-    this.#sendToEachLog(request, plan.level, cluster, replies, number);
-    this.#order.sent(request, plan, replies, number);
-  }
-  #sendToEachLog(
-    request: Request,
-    level: Consistency,
-    { logs }: ClusterView,
-    replies: ReplyQueue,
-    number: number,
-  ): void {
     const merged = this.#merged.acquire();
     merged.beginAll(replies, number, request, logs.length);
-    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, level, merged, i);
-  }
-  async #flush(request: Request, level: Consistency, replies: ReplyQueue, number: number): Promise<void> {
-    replies.order.isExclusive = true;
-    if (replies.hasEarlier) await replies.untilOnlyNewest();
-    const outcome = await runFlush(this.#logs!, request, level);
-    // A full datastore refuses transactions, but a flush must still be able to empty it. So fall back to a non-atomic
-    // flush.
-    if (outcome === undefined) this.#sendToEachLog(request, level, this.cluster, replies, number);
-    else pass(outcome, replies, number);
+    for (let i = 0; i < logs.length; i++) this.#logs!.router.send(logs[i]!, request, plan.level, merged, i);
+    this.#order.sent(request, plan, replies, number);
   }
   /** What a cross-shard request needs that has no client. */
   get spanParts(): SpanParts | undefined {
     return this.#logs;
   }
-  async #beginSnapshots(request: Request, level: Consistency, replies: ReplyQueue, number: number): Promise<void> {
-    const { order } = replies;
+  /** Answers a request that locks all keys. `run` gets a copy of it, once no other request of the client is pending. */
+  async #withAllKeys(
+    borrowed: Request,
+    replies: ReplyQueue,
+    run: (parts: SpanParts, request: Request) => Promise<Reply | Failure>,
+  ): Promise<void> {
+    const [request, number, { order }] = [borrowed.copy(), replies.push(borrowed.quiet), replies];
     order.isExclusive = true;
     if (replies.hasEarlier) await replies.untilOnlyNewest();
-    // A single rack first starts its logs.
     order.awaitsCluster = this.cluster.logs.length === 0;
-    const outcome = await beginSnapshots(this.#logs!, request, level);
+    const failure = await untilLockable(this.#logs!);
     order.awaitsCluster = false;
-    pass(outcome, replies, number);
+    pass(failure ?? await run(this.#logs!, request), replies, number);
   }
 
   #sendToEachRack(request: Request, replies: ReplyQueue, { replicas, several, flags }: Plan): void {

@@ -80,13 +80,10 @@ export interface ClientCommand {
   readonly sender?: string | undefined;
   /** A transaction that can't run before this Unix time in ms, by the datastore's clock, replies with null instead. */
   readonly deadline?: number | undefined;
+  /** The embedded engine runs the command as at this Unix time in ms. It isn't sent to other nodes. */
+  readonly at?: number | undefined;
   /** The write runs even if the datastore has reached its memory limit. This flag isn't sent to other nodes. */
   readonly exceedsLimit?: boolean | undefined;
-  /**
-   * The write adds only a transaction record, so even a full embedded engine executes it. This flag isn't sent to other
-   * nodes.
-   */
-  readonly addsNoData?: boolean | undefined;
   /** A `dc_one` read, which may use the keys of any home. This flag isn't sent to other nodes. */
   readonly readsCopies?: boolean | undefined;
   /**
@@ -163,6 +160,8 @@ export interface Step {
   readonly ticket: EntryId | undefined;
   /** The other shards that the step refers to, each identified by one of its tokens. */
   readonly ranges: readonly number[];
+  /** The Unix time in ms as at which all shards are to see their keys. */
+  readonly at?: number | undefined;
 }
 
 /** A command that concerns only the replication log, and isn't sent to the datastore. */
@@ -194,7 +193,7 @@ export function copyCommand(command: ClientCommand): ClientCommand {
     client,
     deadline,
     exceedsLimit,
-    addsNoData: command.addsNoData,
+    at: command.at,
     readsCopies: command.readsCopies,
     sender: command.sender,
   };

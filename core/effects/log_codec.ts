@@ -3,6 +3,7 @@
  * codecs are written by hand, because a generic `struct` codec takes five times as long.
  */
 import {
+  added,
   type BinaryReader,
   byteString,
   choice,
@@ -88,6 +89,7 @@ const transactionStep = struct<Step>({
   keys: keyNames,
   ticket: optional(entryId),
   ranges: list(integer),
+  at: added(integer),
 });
 
 /** A command must be the last field of its message, because any bytes after `watched` are read as its step. */

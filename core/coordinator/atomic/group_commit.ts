@@ -5,7 +5,8 @@
  *
  * Only commands for the same shards share a transaction, so an unavailable shard fails no other command.
  */
-import type { Decision, Program, SplitProgram } from "../../contracts/spanning.ts";
+import { type Decision, type Program, SPANNED_KEYS_MAX } from "../../contracts/spanning.ts";
+import { ANY_KEY } from "../../effects/replica_datastore.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Failure, FailureKind, Reply } from "../../pipeline/reply.ts";
@@ -14,7 +15,7 @@ import { Access, type Request, Routing } from "../../pipeline/request.ts";
 import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
 import { within } from "../../system/clock.ts";
 import { Plan, type Planner } from "../planner.ts";
-import { Ranges, type SpanParts } from "../spanning/ranges.ts";
+import type { Ranges, SpanParts } from "../spanning/ranges.ts";
 import { pass, runAttempts } from "../spanning/spanning_request.ts";
 import { untilReady, untilResumed } from "../spanning/until_ready.ts";
 
@@ -127,7 +128,7 @@ export class GroupCommit {
     if (requests.length > 1 && this.#mayBeOfOne(outcome, requests[0]!)) {
       return group.forEach((batch) => void this.#runEach(batch, level));
     }
-    if (outcome instanceof Reply) outcome = await this.#refused(requests[0]!, level, outcome);
+    if (outcome instanceof Reply) outcome = this.#span.protocol.spanning!.replyTo(requests[0]!, outcome);
     let index = 0;
     for (const { replies, requests } of group) {
       for (const { number } of requests) pass(Array.isArray(outcome) ? outcome[index++]! : outcome, replies, number);
@@ -159,33 +160,14 @@ export class GroupCommit {
   async #commit(requests: readonly Request[], level: Consistency): Promise<Reply[] | Reply | Failure> {
     let replies: Reply[] | undefined;
     const programOf = (ranges: Ranges): Program => {
-      const { keys, commands, repliesOf } = this.#programOf(requests, ranges);
+      const { keys, commands, repliesOf } = this.#span.protocol.spanning!.splitProgramOf(requests, ranges);
       const decision: Decision = { commands, messages: [], reply: (received) => (replies = repliesOf(received))[0]! };
-      return { keys, reads: new Map(), isBlind: true, decide: () => decision };
+      const locked = keys.length > SPANNED_KEYS_MAX ? [ANY_KEY] : keys;
+      return { keys: locked, reads: new Map(), isBlind: true, decide: () => decision };
     };
     this.#span.stats.locked_commands += requests.length;
     const outcome = await runAttempts(this.#span, programOf, level);
     return replies ?? outcome;
-  }
-  #programOf(requests: readonly Request[], ranges: Ranges): SplitProgram {
-    return this.#span.protocol.spanning!.splitProgramOf(requests, ranges);
-  }
-  /** A deletion must be able to free a datastore that has no room for a record, so it then runs without one. */
-  async #refused(request: Request, level: Consistency, error: Reply): Promise<Reply[] | Reply | Failure> {
-    const { locks, replyTo } = this.#span.protocol.spanning!;
-    const { access, denyOom } = request.command;
-    if (access !== Access.Write || denyOom || !locks.isTemporary(error.copyBytes())) return replyTo(request, error);
-    const ranges = new Ranges(this.#span);
-    const { commands, repliesOf } = this.#programOf([request], ranges);
-    const sent = [...commands].map(([range, command]) => [range, ranges.run(range, command, level)] as const);
-    const replies = new Map<number, Uint8Array>();
-    let failure: Failure | undefined;
-    for (const [range, pending] of sent) {
-      const outcome = await pending;
-      if (outcome instanceof Failure) failure ??= outcome.withoutRetry();
-      else replies.set(range, outcome.reply);
-    }
-    return failure ?? repliesOf(replies);
   }
 }
 

@@ -26,7 +26,13 @@ import {
 } from "../../effects/effect.ts";
 import { extraMsOf, LARGE_STEP_BYTES } from "../../effects/locks.ts";
 import { ANY_KEY } from "../../effects/replica_datastore.ts";
-import { Answer, answerOf, renewalOf, stepCommand } from "../../replication/replica/transactions/steps.ts";
+import {
+  Answer,
+  answerOf,
+  renewalOf,
+  SMALL_KEYS_MAX,
+  stepCommand,
+} from "../../replication/replica/transactions/steps.ts";
 import { Failure, FailureKind, Reply, ReplyKind } from "../../pipeline/reply.ts";
 import { replyTooLarge } from "../../pipeline/reply_buffer.ts";
 import { type ByRange, type Decision, type Program, SPANNED_KEYS_MAX as KEYS_MAX } from "../../contracts/spanning.ts";
@@ -96,6 +102,9 @@ export class Attempt {
   /** `committing`: the deciding shard has been sent `Commit`, and hasn't confirmed it. */
   #phase: "undecided" | "committing" | "committed" = "undecided";
   #stopRenewals: (() => void) | undefined;
+  /** True if an expiring key doesn't restart the attempt. All shards then see their keys as at `#at`, a Unix time in ms. */
+  #needsOneTime = false;
+  #at: number | undefined;
 
   constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>, name?: string) {
     this.#parts = parts;
@@ -119,7 +128,12 @@ export class Attempt {
     if (mayTakeLong) this.#startRenewals();
     try {
       for (const [range] of this.#unlocked) this.#checkOutage(range, this.#level);
-      let next = decide(reads.size === 0 ? new Map() : await this.#lock(reads));
+      const isLarge = this.#unlocked.some(([, keys]) => keys.length > SMALL_KEYS_MAX || keys[0] === ANY_KEY);
+      this.#needsOneTime = isLarge || isBlind === true;
+      let replies: ByRange<Uint8Array> = new Map();
+      if (isLarge && !isBlind) replies = await this.#lockThenRead(reads);
+      else if (reads.size > 0) replies = await this.#lock(reads);
+      let next = decide(replies);
       for (let round = 0; "decide" in next; round++) {
         if (round === ROUNDS_MAX) throw new Ended(tooMany);
         next = next.decide(await this.#lockDiscovered(next));
@@ -180,6 +194,21 @@ export class Attempt {
     }
     return replies;
   }
+  /** To be called once all shards are locked. */
+  #stopTime(): void {
+    if (this.#needsOneTime) this.#at ??= Math.floor(this.#parts.clock.wall());
+  }
+  async #lockThenRead(reads: ByRange<ClientCommand>): Promise<ByRange<Uint8Array>> {
+    await this.#lock();
+    this.#stopTime();
+    const replies = new Map<number, Uint8Array>();
+    await all(
+      [...reads].map(async ([range, commands]) => {
+        replies.set(range, await this.#lockRange(range, StepKind.TryLock, { commands }));
+      }),
+    );
+    return replies;
+  }
   /**
    * Locks newly discovered keys. They are out of lock order, so it doesn't wait: if one is locked, the next attempt
    * locks them together with the declared keys.
@@ -235,12 +264,15 @@ export class Attempt {
       replies.set(range, reply);
     };
     // The last shard can get its locks with its next step, because it waits for no later one.
-    const last = this.#unlocked.at(-1)?.[0] === decider ? undefined : this.#unlocked.pop();
+    const lastRange = this.#unlocked.at(-1)?.[0];
+    const isLockedFirst = lastRange === decider || (this.#needsOneTime && !prepared.includes(lastRange!));
+    const last = isLockedFirst ? undefined : this.#unlocked.pop();
     checkWriters();
     await this.#lock();
     checkWriters();
     const others = [...this.#tickets.keys()].filter((range) => range !== decider);
     if (last !== undefined) await prepare(...last);
+    this.#stopTime();
     await all(others.map((range) => prepare(range)));
     checkWriters();
     const failure = decider === undefined ? undefined : await this.#commit(decider, prepared, commands, replies);
@@ -320,7 +352,7 @@ export class Attempt {
     const ticket = this.#tickets.get(range);
     const watch = keys.length > 0 && ticket === undefined ? this.#watches.get(range) : undefined;
     const ranges = others.map((other) => this.#ranges.tokenOf(other));
-    const step = { kind, transaction: this.#transaction, keys, ticket, ranges };
+    const step = { kind, transaction: this.#transaction, keys, ticket, ranges, at: this.#at };
     if (keys.length > 0) this.#tickets.set(range, ticket);
     return this.#ranges.run(
       range,

@@ -82,7 +82,7 @@ export class BorrowedCommand implements ClientCommand {
   readonly step = undefined;
   readonly deadline = undefined;
   readonly exceedsLimit = undefined;
-  readonly addsNoData = undefined;
+  readonly at = undefined;
 
   borrow(request: Request, condition?: ReadCondition): this {
     this.condition = condition;

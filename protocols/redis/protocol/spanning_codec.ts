@@ -1,6 +1,7 @@
 /** The `SpanningCodec` for Redis, which handles cross-shard requests. */
 import type { SpanContext, SpanningCodec } from "../../../core/contracts/spanning.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
+import { swappedBy } from "../../../core/pipeline/flushes.ts";
 import { Access, KeyList, Request, Routing } from "../../../core/pipeline/request.ts";
 import { hasKeyPattern } from "../commands/multi_key.ts";
 import { Batch, dataOf, replyOf } from "../commands/parsed_commands.ts";
@@ -107,8 +108,12 @@ export function spanningCodec(
         },
       }),
     splitProgramOf,
-    flushReplyOf: (request) =>
-      flushedBy(request, 0) && !databasesRefusal(request, { isWhole: true }) ? replyOf("+OK\r\n") : undefined,
+    flushReplyOf(request) {
+      const isValid = flushedBy(request, 0)
+        ? !databasesRefusal(request, { isWhole: true })
+        : swappedBy(request).length > 0;
+      return isValid ? replyOf("+OK\r\n") : undefined;
+    },
     beginsSnapshot: (request) => request.command.name === SNAPSHOT && onlyBegins(request),
     hasSnapshot: (reply) => new ReplyCursor().begin(reply).count > 0,
     snapshotsReply: (cursors) => replyOf(commandOf(...cursors.map(String))),

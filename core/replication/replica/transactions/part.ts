@@ -16,6 +16,7 @@ import type { OldLocks } from "../../../reports/node_report.ts";
 import type { LogRequest } from "../../messages/messages.ts";
 import { ExpiryTimes } from "./expiry_times.ts";
 import { ALL } from "./key_locks.ts";
+import { SMALL_KEYS_MAX } from "./steps.ts";
 
 /** The durable state of a part. Shards are identified by a token, because a ring change replaces their logs. */
 export type PartRecord =
@@ -46,8 +47,6 @@ export type PartState =
    */
   | { readonly type: "locked"; readonly from: number; readonly ticket: number | undefined };
 
-const SMALL_KEYS_MAX = 100;
-
 export class Part {
   /** The keys that this part has locked. */
   readonly names: Set<string> = new Set();
@@ -68,17 +67,18 @@ export class Part {
    */
   marginMs = 1;
   extendedMs = 0;
-  /** True if the datastore refused `Finish` or `Abort` for lack of space. The retry may exceed the memory limit. */
+  /** True if the datastore refused a step for lack of space that may exceed the limit (`Participant.mustRepeat`). */
   lacksRoom = false;
 
-  /** `since` is when the part entered its state, or when this replica became the primary, in monotonic ms. */
-  constructor(readonly transaction: string, public state: PartState, public since: number) {}
+  /** The Unix time in ms as at which the datastore runs its steps; undefined if it uses its clock. */
+  at: number | undefined;
 
   /**
-   * True if the part locks few keys. Such a transaction is retried if any of its keys expires before all shards are
-   * locked, so that all shards see the data as of the same instant. Large transactions are exempt, because one of their
-   * many keys might expire in every attempt.
+   * `since` is when the part entered its state, or when this replica became the primary, in monotonic ms. `lockedAt` is
+   * the Unix time in ms since which no expired key of the part has been removed.
    */
+  constructor(readonly transaction: string, public state: PartState, public since: number, readonly lockedAt: number) {}
+
   get isSmall(): boolean {
     return this.names.size <= SMALL_KEYS_MAX && !this.names.has(ALL);
   }

@@ -181,7 +181,7 @@ export class Participant {
   // ---- Parts
   #add(transaction: string, state: PartState): Part {
     assert(state.type !== "locked" || !this.#parts.has(transaction), "new locks never replace a transaction's part");
-    const part = new Part(transaction, state, this.#replica.node.now);
+    const part = new Part(transaction, state, this.#replica.node.now, this.#wall);
     this.#parts.set(transaction, part);
     this.isActive = true;
     return part;
@@ -409,10 +409,12 @@ export class Participant {
   // ---- Steps
   /** Handles a step. The datastore must have answered all earlier commands, and the request must not be in the log. */
   step(from: number, request: LogRequest): void {
-    const { kind, transaction } = request.command.step!;
+    const { kind, transaction, at } = request.command.step!;
     assert(this.#phase === "serving", "no step runs before the primary has the records");
     const part = this.#parts.get(transaction);
     const state = part?.state.type;
+    // The coordinator's clock can only choose a moment at which the keys were locked.
+    if (part !== undefined && at !== undefined) part.at ??= Math.max(part.lockedAt, Math.min(at, this.#wall));
     // A renewal may have waited for the datastore, and the coordinator sends no other meanwhile.
     if (kind === StepKind.TryLock && part !== undefined) part.since = this.#replica.node.now;
     const reply = (answer: Answer, isLogged = false) => this.#primary.reply(from, request, replyOf(answer), isLogged);
@@ -439,7 +441,7 @@ export class Participant {
     if (hasCommands) return this.#primary.reply(from, request, part!.timesError!, false);
     // The transaction writes nothing in this shard. It only needs confirmation that the keys which it has read here
     // have neither changed nor expired.
-    reply(part!.isSmall && part!.times.first <= this.#wall ? Answer.Absent : Answer.Done);
+    reply(part!.isSmall && part!.times.first <= (part!.at ?? this.#wall) ? Answer.Absent : Answer.Done);
   }
   /**
    * True if the first attempt of a `Commit` may take effect although it isn't in the log, so that the coordinator must
@@ -472,7 +474,10 @@ export class Participant {
       part.times.add(keys, codec.readExpiryTimes(reply));
       this.#primary.admitted(from, request);
     };
-    this.#replica.datastore.read({ ...codec.expiryQuery(keys), deadline }, new Reading({ replied, failed }));
+    this.#replica.datastore.read(
+      { ...codec.expiryQuery(keys), deadline, at: part.at },
+      new Reading({ replied, failed }),
+    );
     return true;
   }
   /**
@@ -542,7 +547,7 @@ export class Participant {
       this.#primary.replyAt(from, request, state.ticket!, fits ? reply : replyOf(Answer.TooLarge));
     };
     if (command.end === command.start) return replied(replyOf(Answer.Done));
-    datastore.read(asRead(command), new Reading({ replied, failed: () => replied() }));
+    datastore.read({ ...asRead(command), at: part.at }, new Reading({ replied, failed: () => replied() }));
   }
 
   /** Returns the command that the datastore executes for a step. */
@@ -557,19 +562,20 @@ export class Participant {
   }
 
   /**
-   * True if the datastore didn't execute a `Finish` or `Abort`, because it was late or out of space, but will when the
-   * step is resent.
+   * True if the datastore didn't execute a step, because it was late or out of space, but will when the step is resent.
+   * That concerns the end of a transaction, and the records of a deletion, which must be able to free a full datastore.
    */
   mustRepeat({ command }: LogRequest, reply: Reply): boolean {
     const { kind, transaction } = command.step!;
-    if (kind !== StepKind.Finish && kind !== StepKind.Abort) return false;
+    const { codec } = this.#host;
+    const endsPart = kind === StepKind.Finish || kind === StepKind.Abort;
     const part = this.#parts.get(transaction);
-    if (this.#host.codec.isLate(reply)) {
+    if (endsPart && codec.isLate(reply)) {
       if (part !== undefined) part.marginMs *= 4;
       return true;
     }
     if (part?.lacksRoom !== false || reply.kind !== ReplyKind.Error) return false;
-    return part.lacksRoom = this.#host.codec.isTemporary(reply.copyBytes());
+    return part.lacksRoom = codec.isTemporary(reply.copyBytes()) && (endsPart || !codec.mayAddData(command));
   }
   /** Called when the datastore has executed a step. Returns the reply, or undefined if the request blocks. */
   executed({ command }: LogRequest, reply: Reply): Reply | undefined {

@@ -48,6 +48,12 @@ export function renewalOf(transaction: string): ClientCommand {
  */
 export const BLIND = "=";
 
+/**
+ * A transaction with at most this many keys in each shard is retried if one expires before all shards are locked. A
+ * larger one might never get through, so it takes all its locks first, and then gives its steps one time.
+ */
+export const SMALL_KEYS_MAX = 100;
+
 /** Builds the command for a step. `commands` is what the datastore executes for it, if anything. */
 export function stepCommand(
   step: Pick<Step, "kind" | "transaction"> & Partial<Step>,
@@ -59,8 +65,8 @@ export function stepCommand(
     ? CommandKind.Lock
     : CommandKind.Step;
   const { bytes, start, end, database, replyFormat, awaited, watched, deadline } = commands;
-  const { transaction, keys = [], ticket, ranges = [] } = step;
-  const whole = { kind: step.kind, transaction, keys, ticket, ranges };
+  const { transaction, keys = [], ticket, ranges = [], at } = step;
+  const whole = { kind: step.kind, transaction, keys, ticket, ranges, at };
   // Steps need no ordering, because the client's connection has no other request in flight.
   return { kind, bytes, start, end, database, replyFormat, awaited, watched, deadline, client: NO_CLIENT, step: whole };
 }

@@ -132,29 +132,12 @@ Deno.test("GroupCommit retries each command alone if an error may concern only o
   }
 });
 
-Deno.test("GroupCommit runs only a deletion without a transaction if a datastore is full", async () => {
-  const cases: [name: string, line: string, error: string, reply: string, unlocked: string[]][] = [
-    ["a deletion", "DEL a1 b1 b2", OOM, ":3", ["DEL a1", "DEL b1 b2"]],
-    ["a write that adds data", "MSET a1 v b1 v", OOM, "-OOM no room", []],
-    ["a read", "MGET a1 b1", OOM, "-OOM no room", []],
-    ["a permanent error", "DEL a1 b1", "-ERR wrong\r\n", "-ERR wrong", []],
-  ];
-  for (const [name, line, error, reply, unlocked] of cases) {
-    const { router, begin } = setUp();
-    router.refuse = (_, isStep) => isStep ? error : undefined;
-    const client = begin(line);
-    await settled();
-    assertEquals([client.take(), router.unlocked], [reply, unlocked], name);
-  }
-});
-
-Deno.test("GroupCommit fails a deletion without a transaction if one of its parts fails", async () => {
+Deno.test("GroupCommit runs no part of a deletion whose transaction is refused", async () => {
   const { router, begin } = setUp();
-  const failure = new Failure(FailureKind.NotConnected, "Dynomite", "b is down");
-  router.refuse = (line, isStep) => isStep ? OOM : line === "DEL b1" ? failure : undefined;
-  const client = begin("DEL a1 b1");
+  router.refuse = (_, isStep) => isStep ? OOM : undefined;
+  const client = begin("DEL a1 b1 b2");
   await settled();
-  assertMatch(client.take(), /^-(?!TRYAGAIN).*b is down/);
+  assertEquals([client.take(), router.unlocked], ["-OOM no room", []]);
 });
 
 Deno.test("GroupCommit waits for a ring change, and for the logs of a single rack", async () => {
