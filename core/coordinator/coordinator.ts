@@ -240,7 +240,11 @@ export class Coordinator implements RequestSink {
     return this.#order.mustWait(request, client, this.cluster);
   }
   awaitsPeers(request: Request, client: Client): boolean {
-    const needsScripts = request.command.scripts !== undefined && this.#knowsScripts(request);
+    // Even with a single shard, a script's text tells whether it counts the subscribers of other nodes.
+    const { logs, topology } = this.cluster;
+    const needsScripts = request.command.scripts !== undefined &&
+      ((logs.length > 0 && topology.nodes.length > 1) || this.#knowsScripts(request));
+
     if (needsScripts && this.#queries?.awaitsScripts(request, client, this.cluster, this.homes !== undefined)) {
       return true;
     }

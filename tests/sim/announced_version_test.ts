@@ -1,4 +1,5 @@
 /** The replies of Redis 8.8 that depend on more than one engine. */
+import { createHash } from "node:crypto";
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
@@ -71,6 +72,10 @@ for (const nodes of [1, 2]) {
     const client = await cluster.connect(2);
     await client.pipeline([["MULTI"], ["SET", "n", 0], ["EVALSHA", hash, 1, "n"]]);
     assertEquals(await client.call("EXEC"), "[OK [1 6]]");
+    const unloaded = `${script} -- known to one coordinator`;
+    await cluster.call(1, "EVAL", unloaded, 1, "n");
+    const digest = createHash("sha1").update(unloaded).digest("hex");
+    assertEquals(await cluster.call(2, "EVALSHA", digest, 1, "n"), "[3 6]");
   });
 }
 
