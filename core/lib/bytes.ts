@@ -245,6 +245,19 @@ export function sliceBytes(bytes: Uint8Array, start: number, end: number): Uint8
   return copy ?? bytes.slice(start, end);
 }
 
+const SLAB_BYTES = 16 * 1024;
+let slab = new Uint8Array(0);
+let slabEnd = 0;
+
+/** Like `sliceBytes`, but much faster for short copies. They share a buffer, so none may be kept for long. */
+export function sliceBriefly(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  const length = end - start;
+  if (length > SLAB_BYTES / 8) return sliceBytes(bytes, start, end);
+  if (slabEnd + length > slab.length) [slab, slabEnd] = [new Uint8Array(SLAB_BYTES), 0];
+  slab.set(bytes.subarray(start, end), slabEnd);
+  return slab.subarray(slabEnd, slabEnd += length);
+}
+
 /** Like `sliceBytes`, for a caller that only reads the result. A large part of a shared buffer isn't copied. */
 export function keepBytes(bytes: Uint8Array, start: number, end: number): Uint8Array {
   return (end - start < LARGE_BYTES ? undefined : keepLarge(bytes, start, end)) ?? sliceBytes(bytes, start, end);

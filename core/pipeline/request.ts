@@ -274,8 +274,8 @@ export class Request {
   isWord(index: number, word: string): boolean {
     return equalsIgnoreCase(this.bytes, this.argStart(index), this.argEnd(index), word);
   }
-  /** Returns a request that owns its bytes. */
-  copy(): Request {
+  /** Returns a request that owns its bytes, which `slice` copies. */
+  copy(slice: (bytes: Uint8Array, start: number, end: number) => Uint8Array = sliceBytes): Request {
     const copy = new Request(this.command);
     copy.copyOrigin(this);
     copy.argCount = this.argCount;
@@ -285,7 +285,7 @@ export class Request {
     copy.quiet = this.quiet;
     // Memcached has a decoded key after the frame.
     const keyEnd = this.keyArg > 0 && this.keyArg < this.argCount ? this.argEnd(this.keyArg) : 0;
-    copy.bytes = sliceBytes(this.bytes, this.start, Math.max(this.end, keyEnd));
+    copy.bytes = slice(this.bytes, this.start, Math.max(this.end, keyEnd));
     copy.end = this.end - this.start;
     if (2 * this.argCount > copy.offsets.length) copy.offsets = new Int32Array(2 * this.argCount);
     for (let arg = 0; arg < this.argCount; arg++) copy.setArg(arg, this.offsets[2 * arg]!, this.offsets[2 * arg + 1]!);

@@ -9,6 +9,7 @@
  * transaction instead: no other client can see the order of writes that take effect together.
  */
 import { assert } from "../../lib/assert.ts";
+import { sliceBriefly } from "../../lib/bytes.ts";
 import type { Client } from "../../frontend/request_sink.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
 import { Access, type Request, Routing } from "../../pipeline/request.ts";
@@ -99,7 +100,12 @@ export class DeferredWrites {
   /** Takes a request, which is borrowed. */
   add(request: Request, owner: number, number: number): void {
     // A cursor has another form in a transaction.
-    this.#deferred.push({ request: request.copy(), number, owner, mayShare: request.command.cursorArg === undefined });
+    this.#deferred.push({
+      request: request.copy(sliceBriefly),
+      number,
+      owner,
+      mayShare: request.command.cursorArg === undefined,
+    });
     this.#bytes += request.end - request.start;
   }
   onAnswered(number: number): void {

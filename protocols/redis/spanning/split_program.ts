@@ -11,6 +11,9 @@ import { writeBulk, writeLine } from "../wire/build_request.ts";
 import { elementsOf } from "../wire/reply_cursor.ts";
 import { ARRAY, BULK } from "../wire/type_bytes.ts";
 
+/** The most bytes that are allocated for a shard before it needs them. */
+const CAPACITY_MAX = 64 * 1024;
+
 /** A command for one shard. Its arguments follow the offset `start` of `RangeCommands.args`. */
 interface Part {
   readonly request: Request;
@@ -21,7 +24,11 @@ interface Part {
 
 class RangeCommands {
   readonly #parts: Part[] = [];
-  readonly #args = new ByteWriter(1024);
+  readonly #args: ByteWriter;
+
+  constructor(capacity: number) {
+    this.#args = new ByteWriter(capacity);
+  }
 
   /** Adds arguments of a request. Consecutive MSETs and plain SETs become one MSET, because they have its reply. */
   add(request: Request, first: number, count: number): Part {
@@ -29,14 +36,13 @@ class RangeCommands {
     if (part === undefined || (part.request !== request && !(isMset(request) && isMset(part.request)))) {
       this.#parts.push(part = { request, start: this.#args.length, argCount: 1, reply: undefined });
       if (isMset(request)) this.#args.ascii("$4\r\nMSET\r\n");
-      else this.#write(request, 0);
+      else writeBulk(request.bytes, request.argStart(0), request.argEnd(0), this.#args);
     }
-    for (let arg = first; arg < first + count; arg++) this.#write(request, arg);
+    // Consecutive arguments are copied at once, with the lines that have their lengths.
+    if (count > 0) this.#args.copy(request.bytes, request.argEnd(first - 1) + 2, request.argEnd(first + count - 1) + 2);
+
     part.argCount += count;
     return part;
-  }
-  #write(request: Request, arg: number): void {
-    writeBulk(request.bytes, request.argStart(arg), request.argEnd(arg), this.#args);
   }
 
   /** A transaction (transaction_codec.ts). A single command stays plain, because a full server refuses transactions. */
@@ -73,13 +79,15 @@ class RangeCommands {
 export function splitProgramOf(requests: readonly Request[], { rangeAt }: SpanContext): SplitProgram {
   const keys: KeyName[] = [];
   const ranges = new Map<number, RangeCommands>();
+  const capacity = Math.min(requests.reduce((sum, { start, end }) => sum + end - start, 0), CAPACITY_MAX);
+
   const commandsOf = (request: Request, keyArg: number): RangeCommands => {
     const { bytes, database } = request;
     const start = request.argStart(keyArg);
     const end = request.argEnd(keyArg);
     keys.push({ database, key: decodeLatin1(bytes, start, end) });
     const range = rangeAt(bytes, start, end, database);
-    if (!ranges.has(range)) ranges.set(range, new RangeCommands());
+    if (!ranges.has(range)) ranges.set(range, new RangeCommands(capacity));
     return ranges.get(range)!;
   };
   const divided = requests.map((request) => {

@@ -53,8 +53,11 @@ export class KeyLocks<Holder, W extends Waiter> {
 
   /** Returns a holder, other than `except`, of a lock on any of these keys. */
   findHolder(names: Names, except?: Holder): Holder | undefined {
+    if (this.#holders.size === 0) return undefined;
+    const ofAll = this.#holders.get(ALL);
     for (const name of names === undefined || names.includes(ALL) ? this.#holders.keys() : names) {
-      const holder = this.#holders.get(name) ?? this.#holders.get(ALL);
+      const holder = this.#holders.get(name) ?? ofAll;
+
       if (holder !== undefined && holder !== except) return holder;
     }
     return undefined;
@@ -81,8 +84,8 @@ export class KeyLocks<Holder, W extends Waiter> {
     if (takesLocks && this.reserved.has(transaction!)) return false;
     if (this.#queued.size > 0 && this.#queued.has(`${from} ${client}`)) return true;
     if (transaction === undefined && this.#isReserved(names)) return true;
-    return takesLocks &&
-      (this.#awaitsAll || names!.some((name) => name === ALL ? this.#waiting.length > 0 : this.#awaited.has(name)));
+    return takesLocks && this.#waiting.length > 0 &&
+      (this.#awaitsAll || names!.some((name) => name === ALL || this.#awaited.has(name)));
   }
   add(waiter: W): void {
     this.#waiting.push(waiter);

@@ -39,6 +39,8 @@ export class SharedValues {
   #matchesLength = 0;
   /** How far into the previous entry its first value was. Consecutive commands often have the same layout. */
   #usualOffset = 0;
+  /** The distance between the last two values of an entry, such as those of an MSET. */
+  #usualGap = 0;
 
   /** The batch has a value at `[start, end)`. */
   add(start: number, end: number): void {
@@ -84,7 +86,9 @@ export class SharedValues {
       if (this.#lengthAt(i) > end - offset) continue;
       const found = this.#find(bytes, offset, end, batch, i);
       if (found < 0) continue;
+      this.#usualGap = found - offset;
       offset = this.#addMatch(found, i);
+
       first = i + 2;
     }
     return offset;
@@ -104,7 +108,10 @@ export class SharedValues {
   #find(bytes: Uint8Array, from: number, end: number, batch: Uint8Array, index: number): number {
     const start = this.#values[index]!;
     const length = this.#lengthAt(index);
+    const usual = from + this.#usualGap;
+    if (usual + length <= end && this.#isEqual(bytes, usual, batch, start, length)) return usual;
     const first = batch[start];
+
     const final = batch[start + length - 1];
     const last = Math.min(end - length, from + this.#comparisonsLeft);
     for (let offset = from; offset <= last; offset++) {
