@@ -15,7 +15,7 @@ testWith([NAMESPACES], "three nodes grow to seven, shrink, move and get a datace
     const printed = /run there: dynomite (.*)/.exec(a.output)![1]!;
     const join = async (name: string, flags = "", line = printed) => {
       const machine = await network.addMachine(name);
-            Deno.copyFileSync(`${a.disk}/node.db.secret`, `${machine.disk}/node.db.secret`);
+      Deno.copyFileSync(`${a.disk}/node.db.secret`, `${machine.disk}/node.db.secret`);
       await machine.start(line.replace("HOST", name) + flags).ready();
       return machine;
     };

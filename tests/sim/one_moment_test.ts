@@ -2,7 +2,8 @@
 import { assert, assertEquals } from "@std/assert";
 import { SPANNED_KEYS_MAX } from "../../core/contracts/spanning.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import type { Args, RespReply } from "../support/resp_client.ts";
+import type { Args } from "../support/resp_client.ts";
+import type { RespReply } from "../support/resp_value.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 import { keysOf } from "../support/spanning_keys.ts";
 

@@ -214,7 +214,7 @@ export class RandomMessages {
         kind: this.#random.below(5) as StepKind,
         transaction: this.integer().toString(36),
         keys: this.list(this.keyName),
-                ticket: this.optional(this.entryId),
+        ticket: this.optional(this.entryId),
         at: this.optional(() => this.integer()),
 
         ranges: this.list(() => this.integer()),
