@@ -62,6 +62,12 @@ export class ReplyTooLarge extends Error {
 
 /** A command may always write this much, because the error in its place would be no shorter. */
 const BRIEF_BYTES = 128;
+/**
+ * A buffer with more content grows to the limit at once, as its unused pages are free. Doubling would leave garbage of
+ * twice the reply's size.
+ */
+const DOUBLED_BYTES_MAX = 16 * 2 ** 20;
+const JUMP_BYTES_MAX = 512 * 2 ** 20;
 
 /**
  * Limits each reply in a shared buffer, because a request of a few bytes can ask for any number of large values. An
@@ -105,8 +111,10 @@ export class ReplyWriter extends ByteWriter {
     if (this.length + count > this.#end) this.#overflow();
   }
   override reserve(count: number): void {
-    if (this.length + count > this.#reservedEnd) this.#overflow();
-    super.reserve(count);
+    const { length } = this;
+    if (length + count > this.#reservedEnd) this.#overflow();
+    if (length + count <= this.bytes.length) return;
+    super.reserve(length < DOUBLED_BYTES_MAX ? count : Math.max(count, Math.min(this.#end - length, JUMP_BYTES_MAX)));
   }
   #overflow(): never {
     // Otherwise each command of a long transaction could fill the room again, only to fail.
