@@ -337,7 +337,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     this.#out.close();
     this.#large?.close();
     this.#role.close?.();
-    this.#parts.node.pubsub.unsubscribeAll(this);
+    this.#parts.node.pubsub.forget(this, this.#parts.node.clock);
     this.#parts.node.gate.forget(this);
     this.#wake();
     this.#parts.backpressure.wakeWaiters();

@@ -8,7 +8,8 @@
  *             -> the reply: the sum of the receivers
  */
 import { ByteWriter } from "../lib/bytes.ts";
-import type { Tick } from "../system/clock.ts";
+import type { Clock, Tick } from "../system/clock.ts";
+import { runInSlices } from "../system/slices.ts";
 import { ChannelKind, type Request } from "../pipeline/request.ts";
 import { Announcer } from "./announcer.ts";
 import { Channel, ChannelTable, Pattern, type Subscriber } from "./channels.ts";
@@ -112,6 +113,16 @@ export class PubSub {
     for (const channels of this.#clients.get(client) ?? []) {
       for (const channel of channels) this.#remove(client, channel);
     }
+  }
+  /** Like `unsubscribeAll` in slices, for a client that has left. A million subscriptions take seconds to end. */
+  forget(client: Subscriber, clock: Pick<Clock, "now" | "after">): void {
+    const channels = this.#clients.get(client)?.values().flatMap((channels) => channels);
+    if (channels === undefined) return;
+    void runInSlices(() => {
+      const channel = channels.next().value;
+      if (channel !== undefined) this.#remove(client, channel);
+      return channel !== undefined;
+    }, clock);
   }
   #remove(client: Subscriber, channel: Channel): void {
     const { kind, name, subscribers } = channel;

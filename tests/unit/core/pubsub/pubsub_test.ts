@@ -3,6 +3,7 @@ import { encode } from "../../../../core/lib/bytes.ts";
 import { ChannelKind } from "../../../../core/pipeline/request.ts";
 import { PubSub } from "../../../../core/pubsub/pubsub.ts";
 import { Tick } from "../../../../core/system/clock.ts";
+import { SLICE_MS } from "../../../../core/system/slices.ts";
 import { RedisProtocol } from "../../../../protocols/redis/protocol/mod.ts";
 import { redisRequest } from "../../../support/redis_request.ts";
 import { SimClock } from "../../../support/sim_clock.ts";
@@ -63,6 +64,17 @@ Deno.test("PubSub.unsubscribe() and unsubscribeAll() leave nothing behind", () =
   assertEquals(publish("PUBLISH", "a", "1"), 0);
   assertEquals([pubsub.channels, pubsub.patterns, pubsub.shardChannels].map(({ all }) => all.size), [0, 0, 0]);
   assertEquals(pubsub.usedBytes, 0);
+});
+
+Deno.test("PubSub.forget() ends many subscriptions in slices", async () => {
+  const { pubsub, subscribe } = setUp();
+  const [client, clock] = [new TestSubscriber(), new SimClock()];
+  for (const kind of [Channel, Pattern, Shard]) subscribe(client, kind, ..."abcdefgh");
+  let now = 0;
+  pubsub.forget(client, { now: () => now++, after: (ms, run) => clock.after(ms, run) });
+  assertEquals(pubsub.channels.all.size, 8 - SLICE_MS);
+  await clock.run(100);
+  assertEquals([pubsub.isSubscriber(client), pubsub.usedBytes], [false, 0]);
 });
 
 Deno.test("PubSub.publish() goes on if a subscriber disconnects", () => {
