@@ -29,9 +29,20 @@ const BRIEF_EFFECT_BYTES = 16 * 1024;
 
 /** Commands that are brief on their own, but whose replies add up in a transaction or a long request. */
 const copyingCosts = new Map<string, Cost>([
-  ...["get", "getex", "getdel"].map((name) => [name, copying(1)] as const),
+  ...["get", "getex", "getdel", "getset"].map((name) => [name, copying(1)] as const),
+  ...["lmove", "blmove", "rpoplpush", "brpoplpush"].map((name) => [name, moving] as const),
   ["mget", copying(Infinity)],
+  ["set", (request, keys) => hasGetOption(request) ? keys.countOf(1) / COPIED_BYTES : 0],
 ]);
+/** The element is also in the effects, which take longer than a copy. */
+function moving(_: Request, keys: KeySizes): number {
+  const id = keys.idOf(1, KeyType.List);
+  return id && keys.dataset!.encodings.bytesOf(id, KeyType.List, 1) / keys.countOf(1) / COMPUTED_BYTES;
+}
+function hasGetOption(set: Request): boolean {
+  for (let arg = 3; arg < set.argCount; arg++) if (set.isWord(arg, "get")) return true;
+  return false;
+}
 /** Copies the strings in the first `count` arguments. */
 function copying(count: number): Cost {
   return ({ argCount }, keys) => {

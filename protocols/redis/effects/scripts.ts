@@ -63,6 +63,8 @@ export class Scripts {
   readonly #functions = new Map<string, Script>();
   /** The libraries that were parsed last. */
   readonly #libraries: Script[] = [];
+  /** The datastore's libraries when it was last read. They can exceed the limits of `#libraries`. */
+  #loaded: readonly Script[] = [];
   /** The scripts most recently looked up by text. Most clients send a few texts often, or hashes. */
   #recent: Script[] = [];
   #bytes = 0;
@@ -174,8 +176,9 @@ export class Scripts {
   }
   /** Replaces all known functions by those of the datastore's libraries. */
   useLibraries(codes: readonly Uint8Array[]): void {
+    const libraries = this.#loaded = codes.map((code) => this.#libraryOf(code));
     this.#functions.clear();
-    for (const code of codes) this.addLibrary(code);
+    for (const library of libraries) this.#addFunctions(library);
   }
   /** Records the functions of a library. */
   addLibrary(code: Uint8Array): void {
@@ -187,7 +190,8 @@ export class Scripts {
   }
   #libraryOf(code: Uint8Array): Script {
     const libraries = this.#libraries;
-    let library = libraries.find(({ text }) => isSameText(text, code));
+    const hasCode = ({ text }: Script) => isSameText(text, code);
+    let library = libraries.find(hasCode) ?? this.#loaded.find(hasCode);
     if (library !== undefined) return library;
     const bytes = libraries.reduce((sum, { text }) => sum + text.length, 0);
     if (libraries.length === LIBRARIES_MAX || bytes > BYTES_MAX) libraries.length = 0;

@@ -1,7 +1,7 @@
 /** Keeps a datastore's function libraries equal to the cluster's. A library's definition is its code. */
+import { Buffer } from "node:buffer";
 import type { DefinitionHost } from "../../../../core/contracts/cluster_state.ts";
 import { labelOf } from "../../../../core/contracts/users.ts";
-import { decodeLatin1, encodeLatin1 } from "../../../../core/lib/bytes.ts";
 import { ReplyKind } from "../../../../core/pipeline/reply.ts";
 import { libraryNameOf, type Scripts } from "../../effects/scripts.ts";
 import { readLibraries } from "../../rdb/libraries.ts";
@@ -67,10 +67,10 @@ export class Libraries {
       return false;
     }
     const codes = readLibraries(this.#datastore.check(reply).value);
-    const found = new Map(codes.map((code) => [libraryNameOf(code) ?? "", decodeLatin1(code)]));
+    const found = new Map(codes.map((code) => [libraryNameOf(code) ?? "", Buffer.from(code).toString("latin1")]));
     const isSame = found.size === this.found.size &&
       found.entries().every(([name, code]) => this.found.get(name) === code);
-    if (mayDiffer || !isSame) this.#scripts.useLibraries([...found.values()].map(encodeLatin1));
+    if (mayDiffer || !isSame) this.#scripts.useLibraries(codes);
     this.found = found;
     this.#changes = changes;
     return true;

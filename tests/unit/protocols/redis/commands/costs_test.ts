@@ -28,6 +28,7 @@ Deno.test("CostEstimator", async (test) => {
   }
   for (let i = 1; i <= 35_000; i++) run(`XADD stream ${i} a b`);
   ["SADD few 1", "SETRANGE text 20000000 a", "XGROUP CREATE stream old 0", "XGROUP CREATE stream new $"].forEach(run);
+  [`RPUSH long ${"x".repeat(3_000_000)}`, "SETRANGE huge 60000000 a"].forEach(run);
   ["COPY stream pending", "XREADGROUP GROUP old c STREAMS pending >"].forEach(run);
 
   await test.step("tells slow uses of a large key from quick ones", () => {
@@ -57,6 +58,8 @@ Deno.test("CostEstimator", async (test) => {
         ["BITCOUNT text", "BITCOUNT text 0 99"],
         ["SORT list BY w* LIMIT 0 3", "SORT list BY nosort LIMIT 0 3"],
         ["MGET text text text", "MGET text few missing"],
+        ["LMOVE long long LEFT LEFT", "LMOVE list list LEFT LEFT"],
+        ["SET huge a NX GET", "SET huge a NX"],
         ["LCS text text", "LCS text missing"],
       ]
     ) assertEquals(pair.map((text) => executor.costOf(parse(text)) > SLOW_COST), [true, false], pair.join(", "));
