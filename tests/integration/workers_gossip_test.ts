@@ -70,9 +70,9 @@ Deno.test("with gossip, machines with workers join, are replaced and leave", { i
     await assertHasAll(c, "c");
   });
 
-  await test.step("a node that would take the range of a worker doesn't start", async () => {
+  await test.step("a node that would take a part of a worker's range doesn't start", async () => {
     await using other = new Machine();
-    const options = { ...optionsOf("c", 1), rack: "b", tokens: 2 ** 31, dyn_listen: `127.0.0.1:${freePorts(1)}` };
+    const options = { ...optionsOf("c", 1), rack: "b", tokens: 2 ** 30, dyn_listen: `127.0.0.1:${freePorts(1)}` };
     const { code, stderr } = await other.runWith(options);
     assertEquals(code, 1);
     assertStringIncludes(stderr, "expects other workers in b");
