@@ -200,9 +200,9 @@ dyn_o_mite:
   #read_lease: false
 
   # With ordered, a primary sends the writes to its followers. With leaderless, the client's node
-  # sends them to every rack, which is faster, but replicas can diverge. host requires ordered.
-  # Memcached servers that already have items in several racks stay leaderless until you set it.
-  #replication: ordered
+  # sends them to every rack, which is faster, but replicas can diverge. host requires ordered. With
+  # auto, a new cluster is ordered, and a leaderless one stays so. A reload can change it to ordered.
+  #replication: auto
 
   # No effect; accepted for C Dynomite's files. Use replication: ordered or dynomite verify --repair.
   #read_repairs_enabled: false

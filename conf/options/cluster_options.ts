@@ -87,7 +87,7 @@ export function isSetInServer(field: ConfField, { server }: Conf): boolean {
 }
 /** True if a server has this setting in place of the node. Replicas in a Redis server wait for its fsyncs. */
 export function isOfServer(field: ConfField, conf: Conf): boolean {
-  const awaitsSyncs = field === "dataStoreSync" && conf.dataStore === "redis" && conf.replication === "ordered";
+  const awaitsSyncs = field === "dataStoreSync" && conf.dataStore === "redis" && conf.replication !== "leaderless";
   return isSetInServer(field, conf) && !awaitsSyncs;
 }
 

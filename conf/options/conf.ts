@@ -19,11 +19,6 @@ export type Conf = {
   /** `--data` in front of a server: the node keeps the cluster's state and its backlog in files that begin with it. */
   readonly dataPath?: string | undefined;
   /**
-   * True in front of a Memcached server if `replication` isn't named. Racks that already have items then stay
-   * leaderless, because nothing tells which of their values is the latest.
-   */
-  readonly keepsLeaderless?: boolean | undefined;
-  /**
    * `listen`: Address for clients: 0.0.0.0 for every interface, a path for a unix socket, or none. Required without
    * listen_tls or host. With host, the default is port 8102, which is open to other machines only with requirepass,
    * aclfile or insecure.
@@ -261,10 +256,10 @@ export type Conf = {
   readonly readLease: boolean;
   /**
    * `replication`: With ordered, a primary sends the writes to its followers. With leaderless, the client's node sends
-   * them to every rack, which is faster, but replicas can diverge. host requires ordered. Memcached servers that
-   * already have items in several racks stay leaderless until you set it.
+   * them to every rack, which is faster, but replicas can diverge. host requires ordered. With auto, a new
+   * cluster is ordered, and a leaderless one stays so. A reload can change it to ordered.
    */
-  readonly replication: "leaderless" | "ordered";
+  readonly replication: "auto" | "leaderless" | "ordered";
   /**
    * `primary_timeout`: How long a primary may be silent before the other replicas fail over. Raise it if load causes
    * needless failovers; requests then wait longer when a machine fails.

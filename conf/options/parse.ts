@@ -14,7 +14,7 @@ import { isRequired, type Option } from "./option.ts";
 import { type Conf, type ConfField, findOption, optionRows, type Values } from "./schema.ts";
 import { suggest } from "./suggest.ts";
 import { findTextProblem } from "./text_problems.ts";
-import { type DataStoreAddress, Problem } from "./value_types.ts";
+import { Problem } from "./value_types.ts";
 import { type OutlineKey, outlineYaml } from "./yaml_outline.ts";
 
 /** The content of a configuration file. */
@@ -211,10 +211,6 @@ class ConfParser {
       if (option.shape === "only item" && written.items.length > 1) values.workerServers = parsed;
     }
     this.#applyRedis(values, invalid);
-    const isServer = (values.server as DataStoreAddress | undefined)?.kind !== "embedded";
-    if (values.dataStore === "memcached" && isServer && !this.#entries.has("replication")) {
-      values.keepsLeaderless = true;
-    }
     for (const [field, option] of optionRows) {
       if (field in values || invalid.has(field) || option.notice !== undefined) continue;
       if (isRequired(option)) {

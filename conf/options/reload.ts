@@ -18,6 +18,8 @@ const conditions = {
   readConsistency: always,
   writeConsistency: always,
   readLease: always,
+  // A restart would make a leaderless node miss writes.
+  replication: (_, next) => next.replication === "ordered",
   timeoutMs: (current, next) => current.timeoutMs > 0 && next.timeoutMs > 0,
   clientConnections: always,
   clientIdleTimeoutMs: always,

@@ -109,7 +109,7 @@ export const options = {
     readConsistency: scalar("read_consistency", consistency, { default: "dc_quorum" }),
     writeConsistency: scalar("write_consistency", consistency, { default: "dc_quorum" }),
     readLease: scalar("read_lease", boolean, { default: "false" }),
-    replication: scalar("replication", oneOf(["leaderless", "ordered"]), { default: "ordered" }),
+    replication: scalar("replication", oneOf(["auto", "leaderless", "ordered"]), { default: "auto" }),
     readRepairsEnabled: scalar("read_repairs_enabled", boolean, { default: "false" }),
   }),
   ...group("Timeouts and failures", {
@@ -217,7 +217,7 @@ export const options = {
 export type { Conf, Values };
 
 /** The fields of `Conf` that are options. */
-export type ConfField = Exclude<keyof Conf, "poolName" | "sources" | "workerServers" | "dataPath" | "keepsLeaderless">;
+export type ConfField = Exclude<keyof Conf, "poolName" | "sources" | "workerServers" | "dataPath">;
 
 type OptionRow = readonly [field: string, option: Option<unknown> & { readonly group: Group }];
 

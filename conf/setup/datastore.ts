@@ -65,7 +65,7 @@ export function openDataStore(
       ratePerSecond: 0,
       timeoutMs: conf.timeoutMs,
       // The time that it takes to detect that a primary's datastore doesn't respond.
-      slowMsMax: conf.replication === "ordered" ? conf.primaryTimeoutMs / 2 : undefined,
+      slowMsMax: conf.replication !== "leaderless" ? conf.primaryTimeoutMs / 2 : undefined,
       retryMsMax: conf.serverRetryTimeoutMs,
       pendingMax: conf.maxLinkPending,
       size: conf.datastoreConnections,

@@ -199,20 +199,19 @@ export class LiveOptions implements OptionControl {
   /** Why the nodes wouldn't find a change at their next start; undefined if they would. */
   get #whyNotStored(): string | undefined {
     const { settings, parts: { settingsFile } } = this.#node;
-    const { replication, server } = this.#effective;
-    if (replication === "leaderless") return "with replication: leaderless";
+    const { server } = this.#effective;
+    if (this.#node.options.logs?.areOffered !== true) return "with replication: leaderless";
     if (settingsFile === undefined || (server.kind === "embedded" && !server.path)) return "without --data";
     return settings.state?.isSettled ? undefined : "until the cluster version is 0.8";
   }
 
   get summary(): OptionSummary {
     const { levels, logs } = this.#node;
-    const { insecure, enableDebugCommand, keepsLeaderless } = this.#effective;
-    const staysLeaderless = logs.ring.staysLeaderless || (!logs.routing.isAgreed && logs.version.hasLeaderlessMember);
+    const { insecure, enableDebugCommand, replication } = this.#effective;
     const unsafe = [
       this.#values.data_store_sync === "off" && "data_store_sync=off",
       levels.write === Consistency.One && "write_consistency=dc_one",
-      keepsLeaderless && staysLeaderless && "replication=leaderless",
+      replication === "auto" && logs.ring.staysLeaderless && "replication=leaderless",
       insecure && "insecure=true",
       enableDebugCommand && "enable_debug_command=true",
       this.#serverSyncs?.risk,

@@ -95,8 +95,9 @@ export function nodeOptions(
     datacenter: conf.datacenter,
     rack: conf.rack,
     logs: {
-      areOffered: conf.replication === "ordered",
-      keepsLeaderless: conf.keepsLeaderless === true && conf.replication === "ordered",
+      areOffered: conf.replication !== "leaderless",
+      areRequested: conf.replication === "ordered",
+      mayBeLeaderless: conf.host === undefined,
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
       backlogMemoryBytes: conf.backlogMemoryBytes,

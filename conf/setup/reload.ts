@@ -50,12 +50,16 @@ export class Reloader {
     const kept: string[] = credentialNames.filter((name, i) => credentials && credentials.get(name) === before[i]);
     const applied = [...plan.applied.filter((key) => !kept.includes(key)), ...hasNewUsers ? ["aclfile"] : []];
     if (plan.fields.includes("dynSeeds")) useSeeds!(plan.conf.dynSeeds);
+    if (plan.fields.includes("replication")) node.logs.ring.requestLogs();
     node.auth.protectedPorts = protectedPortsOf(plan.conf);
     if (hasNewUsers) this.#loadUsers();
     if (applied.length > 0) node.eventLog.record("settings", `changed ${applied.join(", ")}`, "a reload");
     node.tellPeers();
     const isInUse = (key: string) => key === "secret" && credentials?.secrets.includes(next.secret!);
-    return { applied, needsRestart: plan.needsRestart.filter((key) => !isInUse(key)) };
+    // Such a node can switch, but keeps no cluster map and shares its settings the leaderless way.
+    const wasLeaderless = this.#first.replication === "leaderless" && plan.conf.replication === "ordered";
+    const needsRestart = [...plan.needsRestart.filter((key) => !isInUse(key)), ...wasLeaderless ? ["replication"] : []];
+    return { applied, needsRestart };
   }
 
   /** True if the ACL file has changed. Throws if it has an error. */

@@ -121,7 +121,7 @@ class StaticLife {
     const file = dataStore === undefined ? StaticFile.open(conf, worker?.number ?? 1, files) : undefined;
     const own = workerConf(conf, worker?.number ?? 1);
     const seeds = own.dynSeeds.filter((seed) => !isContact(seed));
-    const replicas = own.replication === "ordered"
+    const replicas = own.replication !== "leaderless"
       ? (file?.ring ?? seeds).filter((one) => isReplicaRack(own, one))
       : [];
     const areUp = () => areReplicasUp(replicas, seeds, transport);

@@ -21,6 +21,8 @@ export interface CopyDigest {
   readonly value: bigint;
   /** When the key expires, wall ms; 0 for never. */
   readonly expiresAt: number;
+  /** Equal expiry times can appear this far apart. Default: a second, by which the nodes' times may differ. */
+  readonly toleranceMs?: number;
   /** The approximate size of the part. */
   readonly bytes: number;
   /** Where the next part begins; undefined after the last one. */
@@ -62,6 +64,15 @@ export interface KeyCodec {
   readSize(reply: Reply): number;
   /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
   logAgain(key: Uint8Array): Request;
+}
+
+/** Compares and copies the small values of a cache, which are read whole. */
+export interface ItemCodec {
+  read(key: Uint8Array): Request;
+  /** Reads the reply to `read`; undefined if the replica doesn't have the key. */
+  digestOf(item: Reply, nowMs: number): Omit<CopyDigest, "cursor"> | undefined;
+  /** Returns a write that gives a replica the same reply to `read`. */
+  restore(key: Uint8Array, item: Reply, nowMs: number): Request;
 }
 
 /** Also copies values from one datastore to another. */

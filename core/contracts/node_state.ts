@@ -2,10 +2,10 @@
  * The states of a node, and the requests that each allows. With `replication: leaderless`, an operator warms up an
  * empty or stale node by putting it through
  *
- *     STANDBY  ->  WRITES_ONLY  ->  (copy the data)  ->  RESUMING  ->  NORMAL
+ *     STANDBY  ->  WRITES_ONLY  ->  RESUMING  ->  NORMAL
  *
- * so that it serves no read before it has the data, and misses no write from WRITES_ONLY on. Names and numbers are C
- * Dynomite's.
+ * It is filled from the other replicas while it is RESUMING, and serves no read before it has the data. Names and
+ * numbers are C Dynomite's.
  */
 import { Failure, FailureKind } from "../pipeline/reply.ts";
 import { Access } from "../pipeline/request.ts";

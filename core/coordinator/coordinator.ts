@@ -59,6 +59,7 @@ import { QueryReply, type SendPart } from "./query.ts";
 import { ReadRetries, type RetryTimes } from "./read_retries.ts";
 import { isOutOfOrder, type PipelineSampler, RequestOrder } from "./request_order.ts";
 import type { RequestTracing } from "./request_tracing.ts";
+import { WritesInFlight } from "./quorum/writes_in_flight.ts";
 import { ResponseHandler, type ResponseHandlerParts } from "./response_handler.ts";
 import { ScanCall, type SendStep } from "./scan.ts";
 import { sendToAll } from "./send_to_all.ts";
@@ -110,6 +111,7 @@ export class Coordinator implements RequestSink {
   /** Requests by command id. */
   readonly commandCounts: Float64Array;
   readonly retries: ReadRetries;
+  readonly writes: WritesInFlight = new WritesInFlight();
   /** Buffers for the reply queues of all connections. */
   readonly earlyReplies: Pool<ReplyBuffer>;
   readonly #parts: CoordinatorParts;
@@ -149,7 +151,8 @@ export class Coordinator implements RequestSink {
     this.commandCounts = own?.commandCounts ?? new Float64Array(protocol.commands.length);
     const retries = this.retries = own?.retries ?? new ReadRetries(protocol, stats, times);
     this.#handlers = new Pool(() => new ResponseHandler(handlerParts), POOL_MAX);
-    const handlerParts: ResponseHandlerParts = { protocol, stats, memory, onMissedWrite, pool: this.#handlers };
+    const { writes } = this;
+    const handlerParts: ResponseHandlerParts = { protocol, stats, memory, writes, onMissedWrite, pool: this.#handlers };
     this.#merged = new Pool(() => new MergedReply(mergedParts), POOL_MAX);
     const mergedParts: MergedReplyParts = { protocol, memory, replyBytesMax, retries, pool: this.#merged };
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);

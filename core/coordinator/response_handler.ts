@@ -18,6 +18,7 @@ import { QuorumTracker } from "./quorum/quorum_tracker.ts";
 import { ReplicaFailures } from "../replication/requests/replica_failures.ts";
 import type { ReplicaPlan } from "./quorum/replica_plan.ts";
 import { Verdict } from "./quorum/vote.ts";
+import type { WriteBatch, WritesInFlight } from "./quorum/writes_in_flight.ts";
 import { Access, type Command } from "../pipeline/request.ts";
 import type { Stats } from "../stats/stats.ts";
 
@@ -26,6 +27,7 @@ export interface ResponseHandlerParts {
   readonly stats: Stats;
   readonly pool: Pool<ResponseHandler>;
   readonly memory: ReplyBudget;
+  readonly writes: WritesInFlight;
   /** Called when a replica has missed a write that others have, or may have. */
   onMissedWrite(replica: Replica, failure: Failure): void;
 }
@@ -40,6 +42,7 @@ export class ResponseHandler implements ReplySink {
   #sinkTarget = 0;
   #command: Command | undefined;
   #isWrite = false;
+  #batch: WriteBatch | undefined;
   /** Target i is `#replicas[#nodes[i]]`. */
   #replicas: readonly Replica[] = NO_REPLICAS;
   #nodes = new Int32Array(8);
@@ -94,6 +97,7 @@ export class ResponseHandler implements ReplySink {
     this.#sinkTarget = sinkTarget;
     this.#command = command;
     this.#isWrite = command.access === Access.Write;
+    this.#batch = this.#isWrite ? this.#parts.writes.begin() : undefined;
     this.#replicas = replicas;
     if (this.#nodes.length < count) this.#nodes = new Int32Array(count * 2);
     for (let i = 0; i < count; i++) this.#nodes[i] = nodes[i]!;
@@ -235,6 +239,7 @@ export class ResponseHandler implements ReplySink {
     }
     if (this.#outstanding > 0) return;
     assert(this.#isAnswered, "the last reply decides");
+    this.#batch?.end();
     this.#sink = undefined;
     this.#replicas = NO_REPLICAS;
     if (this.#refusals.length > 0) this.#refusals.length = 0;

@@ -13,7 +13,7 @@ import type { BlockingCodec } from "../pipeline/blocked_request.ts";
 import type { ClientView } from "../contracts/client_view.ts";
 import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
-import type { CopyCodec, KeyCodec } from "../contracts/copy_codec.ts";
+import type { CopyCodec, ItemCodec, KeyCodec } from "../contracts/copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
 import type { PartCodec } from "../effects/parts.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
@@ -501,6 +501,8 @@ export interface Protocol extends ErrorCodec {
   readonly copies?: CopyCodec;
   /** For a protocol without `copies`. Only the embedded engine answers its requests. */
   readonly engineKeys?: KeyCodec;
+  /** For a protocol with `engineKeys`, in a leaderless cluster. */
+  readonly items?: ItemCodec;
   readonly copiesWait?: CopiesWaitCodec;
   readonly handover?: HandoverCodec;
   /** Called once, by the node that uses this protocol. */

@@ -4,6 +4,7 @@
  *     CLIENT PAUSE      they wait
  *     a ring change     those for the shards that change wait
  *     a move of a home  those for its keys wait
+ *     a repair          writes to the keys that it compares wait (verify/write_holds.ts)
  *     MONITOR           other clients get a copy of them
  *     CLIENT TRACKING   the keys that they read are remembered (pubsub/tracking.ts)
  *
@@ -63,6 +64,7 @@ export class RequestGate {
   #pause: Pause | undefined;
   #holds: Holds | undefined;
   #holdsMoving: Holds | undefined;
+  #holdsRepaired: Holds | undefined;
   /** Clients whose next request waits, and what wakes them. */
   readonly #waiting = new Map<ClientView, () => void>();
   readonly #line = new ByteWriter();
@@ -92,11 +94,12 @@ export class RequestGate {
     if (this.#tracking.isActive) this.#tracking.see(request, client);
     return true;
   }
-  /** True if the request has to wait for the end of a pause, a ring change or a move. */
+  /** True if the request has to wait for the end of a pause, a ring change, a move or a repair. */
   isHolding(request: Request, client: ClientView): boolean {
     const pause = this.#pause;
     if (pause !== undefined && this.#codec?.waitsForPause(request, client.session, pause.writesOnly)) return true;
-    return this.#holds?.(request, client) === true || this.#holdsMoving?.(request, client) === true;
+    return this.#holds?.(request, client) === true || this.#holdsMoving?.(request, client) === true ||
+      this.#holdsRepaired?.(request, client) === true;
   }
 
   /** Shows a request to the monitors. Without `client`, it is a command of a script. */
@@ -153,6 +156,11 @@ export class RequestGate {
     this.#holdsMoving = holds;
     this.#wakeAll();
   }
+  /** Like `hold`, and independent of it, for keys that are being repaired. */
+  holdRepaired(holds: Holds | undefined): void {
+    this.#holdsRepaired = holds;
+    this.#wakeAll();
+  }
   #wakeAll(): void {
     this.update();
     const waiting = [...this.#waiting.values()];
@@ -207,7 +215,7 @@ export class RequestGate {
   /** Recomputes `isActive`. Call it when a client starts or stops using one of the gate's features. */
   update(): void {
     this.isActive = this.#pause !== undefined || this.#monitors.size > 0 || this.#delayed.size > 0 ||
-      this.#tracking.isActive ||
+      this.#tracking.isActive || this.#holdsRepaired !== undefined ||
       (this.#holds ?? this.#holdsMoving ?? this.onMonitored ?? this.limiter ?? this.onAdmitted) !== undefined;
   }
 }

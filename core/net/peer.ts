@@ -44,6 +44,8 @@ export interface PeerOptions extends Omit<UpstreamPoolOptions, "kind" | "address
   readonly onForeign?: () => void;
   /** Called when the peer has rejected this node. The peer ignores all other messages on that connection. */
   readonly onRejected?: (rejection: Rejection) => void;
+  /** True while the cluster has replication logs, which C Dynomite can't share. */
+  readonly refusesLegacy?: () => boolean;
   /** True if the peer is in this node's datacenter. */
   readonly sameDatacenter: boolean;
   /** Maximum size of one reply. */
@@ -77,7 +79,9 @@ export class Peer implements Replica {
   readonly #interest = new RemoteInterest();
   readonly #onInterest: (() => void) | undefined;
   /** The kinds of request that fail without being sent, and their failure. */
-  #refusal: Outage | undefined;
+  #knownRefusal: Outage | undefined;
+  readonly #refusesLegacy: (() => boolean) | undefined;
+  readonly #legacyRefusal: Outage;
 
   constructor(
     options: PeerOptions,
@@ -93,6 +97,10 @@ export class Peer implements Replica {
     this.sameDatacenter = sameDatacenter;
     this.#protocol = protocol;
     this.#codec = codec;
+    this.#refusesLegacy = options.refusesLegacy;
+    const refused = "runs C Dynomite, which needs replication: leaderless on all nodes";
+    const failure = new Failure(FailureKind.NotConnected, "Peer", `Peer Node ${refused} (${this.name})`, refused);
+    this.#legacyRefusal = { kinds: Kinds.All, failure };
     this.#onInterest = options.onInterest;
     this.#sameRack = options.sameRack === true;
     this.#interest.shardListener = options.shardListener;
@@ -146,18 +154,23 @@ export class Peer implements Replica {
   }
 
   get up(): boolean {
-    return !this.#isMissing && !this.#disabled && this.#foreignCluster === undefined && this.pool.up;
+    return !this.#isMissing && !this.#disabled && this.#foreignCluster === undefined && this.pool.up &&
+      !this.isRefused;
   }
   get avoid(): Kinds {
     return (nodeStates[this.#state].avoid | this.pool.avoid) as Kinds;
   }
   /** True for a C Dynomite node, but only while it is up: a peer that is down sends no replies in any format. */
   get legacy(): boolean {
-    return this.#identity.legacy && this.pool.up;
+    return this.#identity.legacy && this.pool.up && !this.isRefused;
+  }
+  /** The peer runs C Dynomite in a cluster with ordered replication, so it counts as down. */
+  get isRefused(): boolean {
+    return this.#identity.legacy && this.pool.up && this.#refusesLegacy?.() === true;
   }
   /** True if the peer ran C Dynomite when it last answered, even if it is down now. */
   get wasLegacy(): boolean {
-    return this.#wasLegacy;
+    return this.#wasLegacy && this.#refusesLegacy?.() !== true;
   }
   /** True if the peer takes part in ring changes, according to its report or its handshake. */
   get movesKeys(): boolean {
@@ -216,6 +229,9 @@ export class Peer implements Replica {
     this.#updateRefusal();
   }
 
+  get #refusal(): Outage | undefined {
+    return this.isRefused ? this.#legacyRefusal : this.#knownRefusal;
+  }
   #updateRefusal(): void {
     const { refuses } = nodeStates[this.#state];
     const isForeign = this.#foreignCluster !== undefined;
@@ -226,9 +242,10 @@ export class Peer implements Replica {
         ? "is disabled by the operator"
         : "is down";
       const text = `Peer Node ${action} (${this.name})`;
-      this.#refusal = { kinds: Kinds.All, failure: new Failure(FailureKind.NotConnected, "Peer", text, action) };
-    } else if (refuses !== Kinds.None) this.#refusal = { kinds: refuses, failure: refusalOf(this.name, this.#state) };
-    else this.#refusal = undefined;
+      this.#knownRefusal = { kinds: Kinds.All, failure: new Failure(FailureKind.NotConnected, "Peer", text, action) };
+    } else if (refuses !== Kinds.None) {
+      this.#knownRefusal = { kinds: refuses, failure: refusalOf(this.name, this.#state) };
+    } else this.#knownRefusal = undefined;
   }
 
   /** Settles when each link has made one attempt to connect. */

@@ -90,10 +90,12 @@ export interface NodeOptions extends FixedOptions {
   readonly peers: PeerLinkOptions;
   /** The options of ordered replication (replication/replication.ts). */
   readonly logs?: {
-    /** True with `replication: ordered`. */
+    /** False with `replication: leaderless`. */
     readonly areOffered: boolean;
-    /** The logs don't start if that would merge the keys that several racks already have. */
-    readonly keepsLeaderless?: boolean;
+    /** True with `replication: ordered`, which switches a leaderless cluster. */
+    readonly areRequested?: boolean;
+    /** True for a static node. Keys in several racks then show that its cluster has been leaderless. */
+    readonly mayBeLeaderless?: boolean;
     /** Silence after which a replica counts as down. */
     readonly primaryTimeoutMs: number;
     readonly copyRate?: number;

@@ -77,9 +77,11 @@ export function createPeer(node: PeersNode, { host, port, rack, datacenter }: Pe
       onInterest: () => node.keyChanges.update(),
       report: () => writeReport(createOwnReport(node, true)),
       onInsight: (bytes, start, end) => node.datacenterView.receiveResponse(bytes, start, end, peer.name),
+      refusesLegacy: () => node.logs.ring.refusesLegacyPeers,
       onForeign: () => onForeign(node, peer),
       onRejected: (rejection) => onRejected(node, peer, rejection),
       onConnected() {
+        if (peer.isRefused) node.logger.error("{problem}", { category: "peers", problem: describeRefused(peer) });
         node.settings.options?.usePeers();
         node.time.onConnected(peer.name);
         node.settings.users.compare(peer);
@@ -118,6 +120,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     member: map && memberId !== undefined ? { id: memberId, address: map.node.address } : undefined,
     ...(options.workerLayout === undefined ? {} : { workers: options.workerLayout }),
     handsOver: node.logs.routing.handsOver,
+    hasLogs: node.logs.hasLogs || undefined,
     advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
     contested: node.contention.contested,
@@ -139,7 +142,13 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     oldLocks: node.logs.status.oldLocks,
     clients: clientAddresses.reported,
     serviceLevel: node.serviceLevel.reported,
+    replicationProblem: node.peers.list().filter(({ isRefused }) => isRefused).map(describeRefused)[0] ??
+      node.logs.ring.whyNotOrdered,
   };
+}
+function describeRefused({ name }: Peer): string {
+  return `${name} runs C Dynomite, which this cluster with ordered replication refuses. Stop it, or first restart ` +
+    "each other node with replication: leaderless";
 }
 /** A digest of a secret. It is deliberately too short to identify a password, because links may be unencrypted. */
 function fingerprintOf(secret: string | undefined): string {

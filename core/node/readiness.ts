@@ -15,7 +15,7 @@ import { sleep } from "../system/clock.ts";
 
 export interface ReadinessNode extends Pick<NodeView, "ring" | "levels" | "clock" | "logger"> {
   readonly ports: { readonly serving: boolean };
-  readonly states: { readonly own: NodeState };
+  readonly states: { readonly own: NodeState; readonly fillProblem?: string | undefined };
   readonly dataStore: Pick<DataStore, "name" | "up" | "outage" | "keyCount" | "isVolatile">;
   readonly insight: { findClientProblems(): readonly ClientProblem[] };
   readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
@@ -28,6 +28,7 @@ const CHECK_MS = 20;
 export function whyNotReady(node: ReadinessNode): string | undefined {
   const { ports: { serving }, states: { own: state }, dataStore, ring: { clientOutage }, logs } = node;
   if (!serving) return "the client port is closed: the node is starting or stopping";
+  if (state === "RESUMING" && node.states.fillProblem !== undefined) return node.states.fillProblem;
   if (state !== "NORMAL") return `the state is ${state}; only a node in state NORMAL serves all requests`;
   if (logs.members.isCandidate) {
     return "this node doesn't have the data of the member it replaces, and isn't admitted yet; see dynomite status";

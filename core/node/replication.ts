@@ -36,7 +36,6 @@ const TIMES_SHARE = 1 / 4;
 const TIMES_BYTES_MIN = 64 * 1024 * 1024;
 /** The maximum bytes of client requests that wait for their primary. Above it, clients are throttled. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
-const REPAIRED_KEYS_PER_SECOND = 20_000;
 
 const PRIMARY_TIMEOUT_MS = 1000;
 const HEARTBEAT_MS = 100;
@@ -59,6 +58,7 @@ export interface ReplicationOwner {
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
   readonly autoRepair: { request(reason: string, cause?: "conflicts"): void };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
+  readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
   readonly logs: Pick<Replication, "hasLogs" | "version">;
   readonly settings: { readonly state: StateReceiver | undefined };
@@ -98,7 +98,8 @@ export function createReplication(
     canChange: options.workerLayout === undefined || hasGossip || options.hasLoneWorkers === true,
     hasGossip,
     founders: options.data?.joined?.founders ?? [],
-    keepsLeaderless: options.logs?.keepsLeaderless === true,
+    isRequested: options.logs?.areRequested === true,
+    mayBeLeaderless: options.logs?.mayBeLeaderless === true,
     holdsUpgrade: options.logs?.holdsUpgrade === true,
   };
   const leases = {
@@ -116,7 +117,7 @@ export function createReplication(
     datastore,
     map: owner.map,
     messages,
-    isForeign: (node) => peerOf(node)?.foreignCluster !== undefined,
+    isForeign: (node) => peerOf(node)?.foreignCluster !== undefined || peerOf(node)?.isRefused === true,
     isUp: (node) => peerOf(node)?.up === true,
     refusesConnections: (node) => peerOf(node)?.pool.isRefused === true,
     isReady(node) {
@@ -124,6 +125,7 @@ export function createReplication(
       return peer !== undefined && peer.up && !peer.legacy;
     },
     willAnnounce: (node) => peerOf(node)?.movesKeys === true,
+    reportsLogs: (node) => peerOf(node)?.report?.hasLogs === true,
     reportsMoves(node) {
       const report = peerOf(node)?.report;
       return report && report.handsOver === true;
@@ -141,7 +143,8 @@ export function createReplication(
     holdRequests: (hold) => owner.gate.hold(hold && holdsRequest(hold, parts.protocol, partitioner)),
     isIdle: () => isIdle(owner, parts),
     missedWrites: () => owner.metrics.stats.missed_writes,
-    repair: () => owner.verifier.repair(REPAIRED_KEYS_PER_SECOND),
+    repair: (rule) => owner.verifier.repair(rule),
+    areRepaired: () => owner.repairs.held.areRepaired,
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {

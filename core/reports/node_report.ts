@@ -102,6 +102,9 @@ export interface NodeReport {
   readonly clients?: ReportedClientPorts | undefined;
   /** How much the node serves (node/service_level.ts). Undefined if it is leaderless, or static in 0.7. */
   readonly serviceLevel?: number | undefined;
+  readonly hasLogs?: boolean | undefined;
+  /** Why the node refuses a legacy peer, or the switch to ordered replication, and the remedy. */
+  readonly replicationProblem?: string | undefined;
 }
 
 /** The release of a report's sender; 0 for one that is too old to run beside this one. */
@@ -251,6 +254,8 @@ const report = object({
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),
   clients: orUndefined(clientPorts),
   serviceLevel: orUndefined(number()),
+  hasLogs: orUndefined(boolean()),
+  replicationProblem: orUndefined(string()),
 });
 
 /** The options by which a node maps keys to tokens, for `NodeReport.hashing`. */

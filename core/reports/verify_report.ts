@@ -42,10 +42,17 @@ export interface DifferentKey {
   readonly problem: string | undefined;
 }
 
+/**
+ * Which value a repair without a log gives to replicas that differ (verify/repair_rules.ts):
+ * - `majority`: what most replicas have, even if that deletes the key.
+ * - `union`: the same, but no key is deleted.
+ * - `quorum`: only a value that a quorum of every datacenter has. Other keys are left to the operator.
+ * - `fill`: only the repairing node is changed, to what most other replicas have.
+ */
+export type RepairRule = "majority" | "union" | "quorum" | "fill";
+
 export interface VerifyOptions {
   readonly repairs: boolean;
-  /** If true, no key is deleted, even if only one replica has it. */
-  readonly keepsKeys?: boolean;
   /** The rate limit. A large value counts as several keys. */
   readonly keysPerSecond: number;
 }

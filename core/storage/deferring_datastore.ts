@@ -7,6 +7,9 @@
  *     WRITES_ONLY    reads are refused, writes are deferred (deferred_writes.ts)
  *     RESUMING       reads are refused; deferred writes are replayed, and new writes queue behind them
  *
+ * A leaderless replica has missed writes before WRITES_ONLY, or was given a copy that includes some deferred ones. So it
+ * is *stale*, and stays RESUMING until it has been filled from the others (node/states.ts).
+ *
  * Deferred writes never time out. A client waits for the reply unless `SendFlags.FailIfDeferred` is set: then it gets
  * the failure `writeDeferred` at once.
  *
@@ -50,6 +53,8 @@ export interface DeferringParts {
   readonly logger: Logger;
   /** Called when a deferred write failed and no client is waiting for its reply. */
   onMissedWrite(failure: Failure): void;
+  /** True if other nodes have replicas of this node's keys, and no log keeps them equal. */
+  hasUnloggedReplicas(): boolean;
   /** Called when `state` or `passesThrough` may have changed. */
   onStateChange(): void;
 }
@@ -62,6 +67,7 @@ export class DeferringDataStore implements Replica {
   readonly #queueFull: Failure;
   #state: NodeState = "NORMAL";
   #isChecked = true;
+  #isStale = false;
   /** Replayed writes without a reply. */
   #inFlight = 0;
   #cancelReplay: (() => void) | undefined;
@@ -83,14 +89,25 @@ export class DeferringDataStore implements Replica {
     );
   }
 
-  /** The state that other nodes should see: NORMAL only after the last deferred write was replayed. */
+  /** The state that other nodes should see: NORMAL only after the replay and the fill. */
   get state(): NodeState {
-    return this.#state === "NORMAL" && this.#replaying ? "RESUMING" : this.#state;
+    return this.#state === "NORMAL" && this.#isBehind ? "RESUMING" : this.#state;
+  }
+  /** The deferred writes have been replayed, and the datastore is stale until `onFilled` is called. */
+  get awaitsFill(): boolean {
+    return this.#isStale && this.#mayReplay && !this.#replaying;
+  }
+  onFilled(): void {
+    this.#isStale = false;
+    this.#parts.onStateChange();
   }
   /** True if this class adds nothing: no request is refused or deferred, and no write waits for replay. */
   get passesThrough(): boolean {
     const { refuses, defersWrites } = nodeStates[this.#state];
-    return refuses === Kinds.None && !defersWrites && !this.#replaying && this.#isChecked;
+    return refuses === Kinds.None && !defersWrites && !this.#isBehind && this.#isChecked;
+  }
+  get #isBehind(): boolean {
+    return this.#replaying || this.#isStale;
   }
   get #replaying(): boolean {
     return this.#writes.count > 0 || this.#inFlight > 0;
@@ -102,9 +119,8 @@ export class DeferringDataStore implements Replica {
   get up(): boolean {
     return this.#datastore.up;
   }
-  /** Until replay ends, the datastore's data is stale. */
   get avoid(): Kinds {
-    if (this.#replaying) return Kinds.All;
+    if (this.#isBehind) return Kinds.All;
     return (nodeStates[this.#state].avoid | (this.#datastore.avoid ?? Kinds.None)) as Kinds;
   }
   /** What this node can't serve from its datastore. */
@@ -119,6 +135,8 @@ export class DeferringDataStore implements Replica {
 
   /** Changes the state. Starts replay if the new state allows writes. */
   enter(state: NodeState): void {
+    if (state === "STANDBY") this.#isStale = false;
+    else if (this.#state === "WRITES_ONLY") this.#isStale = this.#parts.hasUnloggedReplicas();
     this.#state = state;
     if (this.#mayReplay && this.#writes.count > 0) this.#replay();
     this.#parts.onStateChange();
@@ -139,11 +157,13 @@ export class DeferringDataStore implements Replica {
     const kind = kindOf(request.command.access);
     if ((refuses & kind) !== 0) return sink.onFailure(target, stateRefusal);
     if (!defersWrites && !this.#isChecked) return sink.onFailure(target, this.#datastore.outage?.failure ?? unchecked);
-    if (!defersWrites && !this.#replaying) return this.#datastore.send(request, sink, target, flags);
+    if (!defersWrites && !this.#isBehind) return this.#datastore.send(request, sink, target, flags);
     if (kind === Kinds.Reads) return sink.onFailure(target, stateRefusal);
+    const needsReply = (flags & SendFlags.FailIfDeferred) === 0;
+    if (this.awaitsFill) return this.#datastore.send(request, needsReply ? sink : withoutVote(sink), target, flags);
     // During replay the reply comes soon, so every client can wait for it.
-    const replySoon = !defersWrites && !this.#datastoreDown;
-    const clientWaits = (flags & SendFlags.FailIfDeferred) === 0 || replySoon;
+    const replySoon = !defersWrites && !this.#datastoreDown && !this.#isStale;
+    const clientWaits = needsReply || replySoon;
     if (!this.#writes.push(request, clientWaits ? sink : undefined, target, flags)) {
       return this.#refuseFull(sink, target);
     }
@@ -247,6 +267,18 @@ export class DeferringDataStore implements Replica {
     gauges.in_queue_bytes += this.#writes.bytes;
     return gauges;
   }
+}
+
+/** The reply of a stale replica may be wrong. An error is passed on, because it means that the write was missed. */
+function withoutVote(sink: ReplySink): ReplySink {
+  return {
+    onReply(target, reply) {
+      if (reply.kind === ReplyKind.Error) return sink.onReply(target, reply);
+      sink.onFailure(target, writeDeferred);
+      return false;
+    },
+    onFailure: (target, failure) => sink.onFailure(target, failure),
+  };
 }
 
 /** Each reply format and database has links of its own, and two links don't keep the order. */

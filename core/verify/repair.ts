@@ -1,12 +1,10 @@
 /**
  * Makes the replicas of a key equal.
  *
- * With `replication: ordered`, the value of the primary wins, at the key's home if it has one.
- * It logs that value again, so all replicas receive it in
- * log order, and no client's write is lost. Followers fetch a large value instead (refetch.ts).
+ * With a log, the value of the primary wins, at the key's home if it has one. It logs that value again, so all replicas
+ * receive it in log order, and no client's write is lost. Followers fetch a large value instead (refetch.ts).
  *
- * Without a log, the value that most replicas have is written to the others. If several are
- * equally frequent, the one in the first rack wins, and a value wins over a missing key.
+ * Without a log, a rule chooses a replica (repair_rules.ts), whose value is written to the others.
  */
 import type { KeyCodec } from "../contracts/copy_codec.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
@@ -14,51 +12,45 @@ import { Consistency } from "../pipeline/consistency.ts";
 import { LogReceiver } from "../coordinator/log_primary.ts";
 import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
-import type { Request } from "../pipeline/request.ts";
+import type { RepairRule } from "../reports/verify_report.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 import type { Pause, Refetch } from "./refetch.ts";
+import { chooseSource } from "./repair_rules.ts";
+
+export interface RepairParts {
+  readonly copies: ClusterCopies<KeyCodec>;
+  /** Undefined if the protocol can't read values in parts. */
+  readonly values: ClusterCopies | undefined;
+  readonly logs: LogParts;
+  readonly refetch: Refetch;
+  readonly rule: RepairRule;
+  /** The id of a key's replication log, if it has one. */
+  logOf(name: KeyName): number | undefined;
+  /** The replicas of a key, by datacenter. */
+  datacentersOf(name: KeyName): readonly (readonly number[])[];
+  /** See `ClusterCopies.copy`. */
+  copy(name: KeyName, source: number, targets: readonly number[]): Promise<void>;
+}
 
 export class Repair {
-  readonly #copies: ClusterCopies<KeyCodec>;
-  /** Undefined if values can be repaired only through a log. */
-  readonly #values: ClusterCopies | undefined;
-  readonly #logs: LogParts;
-  readonly #logOf: (name: KeyName) => number | undefined;
+  readonly #parts: RepairParts;
 
-  /**
-   * `logOf` returns the id of a key's replication log, if it has one. With `keepsKeys`, a leaderless repair keeps a key
-   * even if most replicas don't have it.
-   */
-  constructor(
-    copies: ClusterCopies<KeyCodec>,
-    values: ClusterCopies | undefined,
-    logs: LogParts,
-    logOf: (name: KeyName) => number | undefined,
-    readonly refetch: Refetch,
-    readonly keepsKeys = false,
-  ) {
-    this.#copies = copies;
-    this.#values = values;
-    this.#logs = logs;
-    this.#logOf = logOf;
+  constructor(parts: RepairParts) {
+    this.#parts = parts;
   }
 
   /** With a log, a repair does no harm to a key that clients write to. */
   isSafe(name: KeyName): boolean {
-    return this.#logOf(name) !== undefined;
+    return this.#parts.logOf(name) !== undefined;
   }
 
   /** Repairs a key. Returns the reason if that isn't possible. */
   async run(name: KeyName, copies: readonly Copy[], pause: Pause): Promise<string | undefined> {
-    const log = this.#logOf(name);
-    const values = this.#values;
+    const { logOf, values, refetch } = this.#parts;
+    const log = logOf(name);
     try {
-      if (log !== undefined) {
-        if (values === undefined || !await this.refetch.run(name, copies, values, pause)) {
-          await this.#logAgain(name, log);
-        }
-      } else if (values === undefined) return "a repair needs ordered replication";
-      else await this.#copyMajority(name, copies, values);
+      if (log === undefined) return await this.#copy(name, copies);
+      if (values === undefined || !await refetch.run(name, copies, values, pause)) await this.#logAgain(name, log);
     } catch (error) {
       if (!(error instanceof CopyError)) throw error;
       return error.message;
@@ -66,29 +58,19 @@ export class Repair {
     return undefined;
   }
 
-  async #copyMajority(
-    { database, key }: KeyName,
-    copies: readonly Copy[],
-    { codec, clock }: ClusterCopies,
-  ): Promise<void> {
-    const bytes = encodeLatin1(key);
-    const source = mostFrequent(this.keepsKeys ? copies.filter(({ digest }) => digest !== undefined) : copies);
-    const read = (request: Request) => this.#copies.run(source.node, database, request);
-    const [dump, timeToLive] = await Promise.all([read(codec.dump(bytes)), read(codec.timeToLive(bytes))]);
-    const restore = codec.restore(bytes, dump, timeToLive, clock.wall());
-    const others = copies.filter((copy) => !areEqual(copy, source));
-    await Promise.all(others.map(({ node }) => this.#copies.run(node, database, restore)));
+  async #copy(name: KeyName, copies: readonly Copy[]): Promise<string | undefined> {
+    const { rule, datacentersOf, copy } = this.#parts;
+    const source = chooseSource(rule, copies, datacentersOf(name));
+    if (typeof source === "string") return source;
+    const targets = copies.filter((other) => !areEqual(other, source)).map(({ node }) => node)
+      .filter((node) => rule !== "fill" || node === 0);
+    if (targets.length > 0) await copy(name, source.node, targets);
+    return undefined;
   }
   async #logAgain({ database, key }: KeyName, log: number): Promise<void> {
-    const request = this.#copies.codec.logAgain(encodeLatin1(key));
-    const { router } = this.#logs;
-    const logs = { ...this.#logs, router: router.toHomeOf?.({ database, key }) ?? router };
-    await this.#copies.ask(new LogReceiver(logs, log, Consistency.Quorum), 0, database, request);
+    const { copies, logs: { router, ...rest } } = this.#parts;
+    const logs = { ...rest, router: router.toHomeOf?.({ database, key }) ?? router };
+    const request = copies.codec.logAgain(encodeLatin1(key));
+    await copies.ask(new LogReceiver(logs, log, Consistency.Quorum), 0, database, request);
   }
-}
-
-function mostFrequent(copies: readonly Copy[]): Copy {
-  const frequency = (copy: Copy) =>
-    copies.filter((other) => areEqual(copy, other)).length + (copy.digest === undefined ? 0 : 0.5);
-  return copies.reduce((best, copy) => frequency(copy) > frequency(best) ? copy : best);
 }

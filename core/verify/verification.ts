@@ -7,8 +7,10 @@
  *
  * A write reaches the replicas one after the other, so a difference is reported only if no replica has changed in that
  * second.
+ *
+ * A repair without a log can't wait for keys to rest, and must not overwrite a write. It holds the writes to each batch
+ * of keys instead (write_holds.ts), so that every difference is real, and repairs it at once.
  */
-import type { KeyCodec } from "../contracts/copy_codec.ts";
 import { usesAutomatic } from "../contracts/key_groups.ts";
 import { ringId } from "../replication/cluster/cluster_config.ts";
 import { decodeLatin1 } from "../lib/bytes.ts";
@@ -22,8 +24,9 @@ import {
   type VerifyOptions,
   type VerifyReport,
 } from "../reports/verify_report.ts";
-import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
+import { areEqual, type ComparedCopies, type Copy, CopyError } from "./cluster_copies.ts";
 import type { Repair } from "./repair.ts";
+import { HoldError, type PassEvents, type WriteHolds } from "./write_holds.ts";
 import { Pacer } from "../lib/pacer.ts";
 
 const PAGE_KEYS = 1024;
@@ -46,6 +49,10 @@ const EXAMPLES_MAX = 20;
 const STRAY_EXAMPLES_MAX = 3;
 /** A node that doesn't answer is asked this many times. */
 const ATTEMPTS = 3;
+/** A repair that holds writes compares all keys at most this often. */
+const PASSES_MAX = 3;
+/** A key that expires within this time may be gone from some replicas already. */
+const EXPIRING_MS = 3_000;
 
 /** A key whose replicas differed. */
 interface Suspect {
@@ -57,16 +64,20 @@ interface Suspect {
 }
 
 export interface VerificationParts {
-  readonly copies: ClusterCopies<KeyCodec>;
+  readonly copies: ComparedCopies;
   readonly databases: number;
   /** The nodes whose keys are listed. Default: all that have tokens. */
   readonly nodes?: readonly number[];
   topology(): Topology;
-  /** The nodes that have a key, always in the same order. */
+  /** The nodes that have a key, always in the same order; none for a key that isn't compared. */
   ownersOf(name: KeyName): readonly number[];
   /** The nodes to which a key is moving. */
   learnersOf(name: KeyName): readonly number[];
   readonly repair: Pick<Repair, "isSafe" | "run">;
+  /** For a repair without a log. */
+  readonly holds?: WriteHolds | undefined;
+  /** The repair changes only this node, so it doesn't matter what others miss. */
+  readonly isFill?: boolean;
   /** Compares the state that isn't a key. */
   readonly state?: { findDifferences(): Promise<readonly string[]> } | undefined;
 }
@@ -123,7 +134,8 @@ export class Verification {
       const nodes = this.#parts.nodes ??
         this.#topology.nodes.filter(({ tokens }) => tokens.length > 0).map(({ index }) => index);
       await Promise.all(nodes.map((node) => this.#count(node)));
-      await Promise.all(nodes.map((node) => this.#scan(node)));
+      if (this.#parts.holds !== undefined) await this.#repairHeld(nodes, this.#parts.holds);
+      else await Promise.all(nodes.map((node) => this.#scan(node)));
       while (this.#suspects.length > 0) await this.#compareAgain();
       await this.#compareState();
       // Keys may have moved during the last step.
@@ -133,7 +145,7 @@ export class Verification {
       if (error instanceof Stopped) return;
       // A bug here must not crash the node.
       this.#state = "stopped";
-      this.#problem = `internal error: ${messageOf(error)}`;
+      this.#problem = error instanceof HoldError ? error.message : `internal error: ${messageOf(error)}`;
     }
   }
   async #compareState(): Promise<void> {
@@ -206,12 +218,14 @@ export class Verification {
         while (this.#suspects.length > SUSPECTS_MAX) await this.#compareAgain();
       }
     };
-    // Keep at most one second's worth of keys in flight.
-    const count = Math.max(1, Math.min(REQUESTS_MAX, Math.floor(this.#options.keysPerSecond / REQUEST_KEYS)));
-    await Promise.all(Array.from({ length: count }, compareNext));
+    await Promise.all(Array.from({ length: this.#requestCount }, compareNext));
   }
-  /** Yields the names of all keys on a node, in batches. */
-  async *#keysOf(node: number): AsyncGenerator<readonly KeyName[]> {
+  /** Keeps at most one second's worth of keys in flight. */
+  get #requestCount(): number {
+    return Math.max(1, Math.min(REQUESTS_MAX, Math.floor(this.#options.keysPerSecond / REQUEST_KEYS)));
+  }
+  /** Yields the names of all keys on a node, in batches for this many requests. */
+  async *#keysOf(node: number, requests = 1): AsyncGenerator<readonly KeyName[]> {
     const { copies, databases } = this.#parts;
     for (let database = 0; database < databases; database++) {
       let cursor: string | undefined;
@@ -220,7 +234,7 @@ export class Verification {
         if (page === undefined) return;
         cursor = page.cursor;
         const names = page.keys.map((key) => ({ database, key: decodeLatin1(key) }));
-        while (names.length > 0) yield names.splice(0, this.#requestKeys);
+        while (names.length > 0) yield names.splice(0, requests * this.#requestKeys);
       } while (cursor !== undefined);
     }
   }
@@ -236,7 +250,7 @@ export class Verification {
   async #compareGroup(node: number, names: readonly KeyName[]): Promise<number> {
     const owners = this.#parts.ownersOf(names[0]!);
     if (!owners.includes(node)) {
-      this.#addStrays(node, names.filter((name) => !this.#parts.learnersOf(name).includes(node)));
+      this.#addStrays(node, names);
       return 0;
     }
     for (const earlier of owners.slice(0, owners.indexOf(node))) {
@@ -252,7 +266,8 @@ export class Verification {
     const sizes = found.map(lastPartBytes);
     return names.length + sizes.reduce((sum, bytes) => sum + bytes, 0) / KEY_BYTES;
   }
-  #addStrays(node: number, names: readonly KeyName[]): void {
+  #addStrays(node: number, found: readonly KeyName[]): void {
+    const names = found.filter((name) => !this.#parts.learnersOf(name).includes(node));
     if (names.length === 0) return;
     const { count = 0, examples = [] } = this.#orphans.get(node) ?? {};
     this.#orphans.set(node, {
@@ -261,7 +276,7 @@ export class Verification {
     });
   }
   /** Reads each key's digest from all its replicas. The keys must have the same owners. */
-  async #read(names: readonly KeyName[]): Promise<readonly (readonly Copy[])[]> {
+  async #read(names: readonly KeyName[], isPaced = true): Promise<readonly (readonly Copy[])[]> {
     const { copies } = this.#parts;
     let bytesMax = 0;
     const byNode = await Promise.all(
@@ -269,7 +284,7 @@ export class Verification {
         let bytes = 0;
         const pay = (part: number) => {
           bytes += part;
-          return this.#pay(part / KEY_BYTES);
+          return isPaced ? this.#pay(part / KEY_BYTES) : Promise.resolve();
         };
         const found = await this.#ask(node, () => copies.read(node, names, pay));
         for (const { digest } of found ?? []) bytes += digest?.bytes ?? 0;
@@ -280,6 +295,80 @@ export class Verification {
     const fitting = Math.floor(names.length * REQUEST_BYTES / bytesMax);
     this.#requestKeys = Math.max(1, Math.min(fitting, 2 * this.#requestKeys, REQUEST_KEYS));
     return names.map((_, i) => byNode.filter((found) => found !== undefined).map((found) => found[i]!));
+  }
+
+  /**
+   * A write with several keys can carry a stale value into a key that has been compared. So if there were such writes
+   * and stale values, the pass is repeated.
+   */
+  async #repairHeld(nodes: readonly number[], holds: WriteHolds): Promise<void> {
+    const { isFill } = this.#parts;
+    let areRepaired = false;
+    try {
+      for (let pass = 1;; pass++) {
+        const { repairedKeys } = this.#counts;
+        this.#counts = { ...this.#counts, scannedKeys: 0, comparedKeys: 0 };
+        this.#orphans.clear();
+        await holds.beginPass();
+        for (const node of nodes) await this.#scanHeld(node, holds);
+        const events = await holds.endPass();
+        if (this.#hasProblem) return;
+        const isWhole = this.#missingNodes.size === 0;
+        const problem = whyInexact(events, isFill ? "own" : isWhole ? "all" : "none");
+        const mayHaveSpread = events.hasMixedWrites && this.#counts.repairedKeys > repairedKeys;
+        if (pass < PASSES_MAX && (problem !== undefined || mayHaveSpread)) continue;
+        if (problem !== undefined) throw new HoldError(problem);
+        this.#check();
+        areRepaired = isWhole && !isFill;
+        return;
+      }
+    } finally {
+      await holds.close(areRepaired);
+    }
+  }
+  /** No key is left to another node's scan, which misses those that a write creates there behind its cursor. */
+  async #scanHeld(node: number, holds: WriteHolds): Promise<void> {
+    const { ownersOf, copies: { clock } } = this.#parts;
+    for await (const batch of this.#keysOf(node, this.#requestCount)) {
+      this.#check();
+      this.#counts.scannedKeys += batch.length;
+      this.#addStrays(node, batch.filter((name) => !ownersOf(name).includes(node)));
+      const names = batch.filter((name) => ownersOf(name).includes(node));
+      const requests = [...Map.groupBy(names, (name) => ownersOf(name).join()).values()]
+        .flatMap((group) => [...Map.groupBy(group, (_, i) => Math.floor(i / this.#requestKeys)).values()]);
+      const since = clock.now();
+      const costs = await holds.during(names, () => {
+        const repairs = requests.map((some) => this.#repairNow(node, some));
+        // Even after an error, the hold must outlast every copy.
+        return Promise.allSettled(repairs).then(() => Promise.all(repairs));
+      });
+      // Scripts wait for every batch, so they get half of the time.
+      await this.#sleep(clock.now() - since);
+      await this.#pay(costs.reduce((sum, cost) => sum + cost, 0));
+    }
+  }
+  /** Compares and repairs held keys that have the same owners. Returns their cost for the rate limit, in keys. */
+  async #repairNow(node: number, names: readonly KeyName[]): Promise<number> {
+    const found = await this.#read(names, false);
+    const soon = this.#parts.copies.clock.wall() + EXPIRING_MS;
+    await Promise.all(found.map(async (copies, i) => {
+      const existing = copies.filter(({ digest }) => digest !== undefined);
+      if (existing[0]?.node === node) this.#counts.comparedKeys++;
+      if (isAlike(copies)) return;
+      const problem = await this.#parts.repair.run(names[i]!, copies, this.#pause);
+      const isExpiring = existing.every(({ digest }) => digest!.expiresAt > 0 && digest!.expiresAt < soon);
+      if (problem !== undefined && isExpiring) return;
+      // An earlier node's scan has counted a key that couldn't be repaired.
+      if (problem !== undefined && this.#hasProblem && existing[0]!.node !== node) return;
+      this.#counts.differentKeys++;
+      if (problem === undefined) this.#counts.repairedKeys++;
+      this.#addExample(names[i]!, copies, problem);
+    }));
+    const bytes = found.reduce((sum, copies) => sum + Math.max(0, ...copies.map(({ bytes = 0 }) => bytes)), 0);
+    return names.length + bytes / KEY_BYTES;
+  }
+  get #hasProblem(): boolean {
+    return this.#counts.differentKeys > this.#counts.repairedKeys;
   }
 
   /** Compares the oldest suspect keys again, once they are due. */
@@ -334,7 +423,15 @@ export class Verification {
     const example = { database, key, copies: copies.map(({ node }, i) => ({ node, group: groups[i] })), problem };
     if (index >= 0) this.#examples[index] = example;
     else if (this.#examples.length < EXAMPLES_MAX) this.#examples.push(example);
+    else if (problem !== undefined) this.#examples[EXAMPLES_MAX - 1] = example;
   }
+}
+
+/** Why keys may differ again after a pass; undefined if they don't. `replicas` are those that had to miss no write. */
+function whyInexact(events: PassEvents, replicas: "all" | "own" | "none"): string | undefined {
+  if (events.isInterrupted) return "a node or its server was interrupted during the repair";
+  const hasMissed = replicas === "all" ? events.hasMissedWrites : replicas === "own" && events.hasOwnMissedWrites;
+  return hasMissed ? "a replica has missed writes during the repair" : undefined;
 }
 
 /** Earlier parts of a large value count for the rate when they are read. */

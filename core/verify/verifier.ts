@@ -4,6 +4,8 @@
  */
 import type { Memory } from "../contracts/capacity.ts";
 import type { KeyCodec } from "../contracts/copy_codec.ts";
+import type { Replica } from "../contracts/replica.ts";
+import { amount } from "../lib/amounts.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { type Clock, within } from "../system/clock.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
@@ -13,14 +15,27 @@ import { type Logger, messageOf } from "../system/logger.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
-import type { VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
+import type { Topology } from "../ring/topology.ts";
+import type { RepairRule, VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
 import { ClusterCopies, CopyError } from "./cluster_copies.ts";
 import { addressOf } from "../system/transport.ts";
 import { type DataSize, estimateSize } from "./data_size.ts";
+import { ItemCopies, type ListItems } from "./item_copies.ts";
 import { movePrivateCopies } from "./private_copies.ts";
 import type { Refetch } from "./refetch.ts";
 import { Repair } from "./repair.ts";
 import { Verification, type VerificationParts } from "./verification.ts";
+import type { WriteHolds } from "./write_holds.ts";
+
+/** What a repair without a log needs of the nodes. */
+export interface LeaderlessParts {
+  /** This node's datastore, whatever the node's state. */
+  readonly datastore: Replica;
+  /** The address of a node that is up, but can't hold the writes of its clients. */
+  readonly unableToHold: string | undefined;
+  readonly listItems: ListItems;
+  holdWrites(): WriteHolds;
+}
 
 export interface VerifierParts {
   readonly protocol: Protocol;
@@ -30,6 +45,7 @@ export interface VerifierParts {
   readonly databases: number;
   readonly logs: LogRouter;
   readonly refetch: Refetch;
+  readonly leaderless: LeaderlessParts;
   readonly state?: VerificationParts["state"];
   cluster(): ClusterView;
   /** See `findKeyCodec`. */
@@ -38,6 +54,8 @@ export interface VerifierParts {
 
 /** The number of nodes that are asked for their function libraries, because the nearest one may be new too. */
 const ASKED_MAX = 3;
+/** The rate of the repairs that a switch to ordered replication, or a node's readiness, waits for. */
+const OWN_KEYS_PER_SECOND = 20_000;
 
 export class Verifier {
   readonly #parts: VerifierParts;
@@ -55,40 +73,64 @@ export class Verifier {
     this.#current?.stop();
   }
   /** Starts a verification. Returns the reason if that isn't possible. */
-  start(options: VerifyOptions): string | undefined {
-    const { protocol, clock, logger, databases, cluster } = this.#parts;
+  start(options: VerifyOptions, rule: RepairRule = "majority"): string | undefined {
+    const { protocol, clock, logger, databases, leaderless, refetch } = this.#parts;
     if (this.#current?.isRunning) return "a verification is already running";
-    const codec = this.#parts.keyCodec();
+    const isFill = rule === "fill";
+    const cluster = isFill ? this.#withOwnDatastore : this.#parts.cluster;
+    const hasLogs = cluster().logs.length > 0;
+    const items = hasLogs ? undefined : protocol.items;
+    const codec = items === undefined ? this.#parts.keyCodec() : protocol.engineKeys!;
     if (typeof codec === "string") return codec;
+    const { unableToHold } = leaderless;
+    const needsHolds = !hasLogs && (rule === "quorum" || rule === "union");
+    if (needsHolds && unableToHold !== undefined) return `${unableToHold} runs C Dynomite or an earlier release`;
+    const holdsWrites = options.repairs && !hasLogs && (isFill || unableToHold === undefined);
     const copies = new ClusterCopies(codec, protocol, clock, cluster);
-    const requests = { router: this.#parts.logs, protocol, clock, logger };
-    const repair = new Repair(
+    const values = protocol.copies && new ClusterCopies(protocol.copies, protocol, clock, cluster);
+    const itemCopies = items && new ItemCopies(items, copies, leaderless.listItems);
+    const shardOf = (name: KeyName) => replicaSetOf(name, this.#parts);
+    const repair = new Repair({
       copies,
-      protocol.copies && new ClusterCopies(protocol.copies, protocol, clock, cluster),
-      requests,
-      (name) => cluster().logs[replicaSetOf(name, this.#parts).id],
-      this.#parts.refetch,
-      options.keepsKeys,
-    );
+      values,
+      logs: { router: this.#parts.logs, protocol, clock, logger },
+      refetch,
+      rule,
+      logOf: (name) => cluster().logs[shardOf(name).id],
+      datacentersOf: (name) => [shardOf(name).local, ...shardOf(name).remote].filter(({ length }) => length > 0),
+      copy: (...args) => itemCopies === undefined ? values!.copy(...args) : itemCopies.copy(...args),
+    });
+    const ownersOf = ({ nearest }: ReplicaSet) =>
+      isFill && !nearest.includes(0) ? [] : [...nearest].sort((a, b) => a - b);
     this.#current = new Verification(options, {
-      copies,
+      copies: itemCopies ?? copies,
       databases,
+      ...isFill && { isFill, nodes: [...new Set(cluster().topology.replicaSets.replicaSets.flatMap(ownersOf))] },
       topology: () => cluster().topology,
-      ownersOf: (name) => [...replicaSetOf(name, this.#parts).nearest].sort((a, b) => a - b),
-      learnersOf: (name) => replicaSetOf(name, this.#parts).learners ?? [],
+      ownersOf: (name) => ownersOf(shardOf(name)),
+      // A fill skips the keys of other shards, which doesn't make them orphans.
+      learnersOf: (name) => isFill ? shardOf(name).nearest : shardOf(name).learners ?? [],
       repair,
-      state: this.#parts.state,
+      holds: holdsWrites ? leaderless.holdWrites() : undefined,
+      state: rule === "majority" ? this.#parts.state : undefined,
     });
     return undefined;
   }
-  /** Makes all replicas equal, without deleting any key. Returns false if it was stopped early. */
-  async repair(keysPerSecond: number): Promise<boolean> {
-    // An operator may have started a verification that only compares.
-    this.stop();
+  /** The state of a node that is being filled refuses reads. */
+  readonly #withOwnDatastore = (): ClusterView => {
+    const view = this.#parts.cluster();
+    return { ...view, replicas: view.replicas.with(0, this.#parts.leaderless.datastore) };
+  };
+  /** Runs a repair for the node itself. Returns why it has failed, or undefined. */
+  async repair(rule: RepairRule): Promise<string | undefined> {
+    // An operator's repair goes first, but not a verification that only compares.
+    if (this.report?.repairs === false) this.stop();
     await this.#current?.finished;
-    this.start({ repairs: true, keepsKeys: true, keysPerSecond });
-    await this.#current?.finished;
-    return this.report?.state !== "stopped";
+    const refusal = this.start({ repairs: true, keysPerSecond: OWN_KEYS_PER_SECOND }, rule);
+    if (refusal !== undefined) return refusal;
+    const [verification, { topology }] = [this.#current!, this.#parts.cluster()];
+    await verification.finished;
+    return whyUnrepaired(verification.report, topology, rule);
   }
   /** Moves orphaned keys to their owners. Returns their number, or the error of a node that didn't answer. */
   async movePrivateCopies(): Promise<number | CopyError> {
@@ -160,6 +202,22 @@ export class Verifier {
     }
     return isSure;
   }
+}
+
+function whyUnrepaired(report: VerifyReport, { nodes, replicaSets }: Topology, rule: RepairRule): string | undefined {
+  const { state, problem, missingNodes, differentKeys, repairedKeys, examples } = report;
+  if (state === "stopped") return problem ?? "the repair was stopped";
+  const isMissing = (node: number) => missingNodes.has(node);
+  // A fill needs this node, and one other replica of each of its shards.
+  const lacking = replicaSets.replicaSets.flatMap(({ nearest }) => {
+    if (rule !== "fill") return nearest.filter(isMissing);
+    const others = nearest.includes(0) ? nearest.filter((node) => node !== 0) : [];
+    return isMissing(0) ? 0 : others.every(isMissing) ? others : [];
+  })[0];
+  if (lacking !== undefined) return `${addressOf(nodes[lacking]!)} can't be read: ${missingNodes.get(lacking)}`;
+  if (differentKeys === repairedKeys) return undefined;
+  const reason = examples.find((example) => example.problem !== undefined)?.problem;
+  return `replicas differ in ${amount(differentKeys - repairedKeys, "key")}, for one because ${reason}`;
 }
 
 export function replicaSetOf(

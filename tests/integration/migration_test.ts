@@ -2,8 +2,8 @@
  * Replaces the nodes of a C Dynomite ring one by one while a client writes, with the commands in docs/operate/from-c-dynomite.md.
  * Needs `DYNOMITE_C=/path/to/dynomite` (tested with commit 2046b05).
  */
-import { assert, assertEquals } from "@std/assert";
-import { c, type MixedNode, startMixedRing } from "../support/cluster/mixed_ring.ts";
+import { assert, assertEquals, assertStringIncludes } from "@std/assert";
+import { c, type MixedNode, type MixedRing, RECONNECT_MS, startMixedRing } from "../support/cluster/mixed_ring.ts";
 import { checkExamples, numberMap } from "../support/documented_commands.ts";
 import { documents, examplesOf, sectionsOf } from "../support/documents.ts";
 import { until } from "../support/program.ts";
@@ -14,88 +14,96 @@ const steps = sectionsOf(documents["docs/operate/from-c-dynomite.md"]!)
   .filter(({ heading }) => heading === "Replace the nodes one by one")
   .flatMap(({ blocks }) => examplesOf(blocks));
 
-/** Replaces the addresses of the document: 10.0.0.2 is `replaced`, 10.0.0.1 is `other`. */
-function withAddresses(command: string, replaced: MixedNode, other: MixedNode): string {
-  return command
-    .replace("10.0.0.2:22222", `127.0.0.1:${replaced.statsPort}`)
-    .replace("-h 10.0.0.2 -p 6379", `-h 127.0.0.1 -p ${replaced.engine.port}`)
-    .replace("-h 10.0.0.1 -p 6379", `-h 127.0.0.1 -p ${other.engine.port}`)
-    .replace("replicaof 10.0.0.1 6379", `replicaof 127.0.0.1 ${other.engine.port}`);
-}
+const COUNTERS = Array.from({ length: 8 }, (_, i) => `counter${i}`);
 
-/** Writes to one node until it is stopped, and records the acknowledged writes. */
+/** Increments the counters through one node after the other, and counts the acknowledged writes. */
 class Writer {
-  readonly acknowledged = new Map<string, string>();
-  readonly #client: RespClient;
-  readonly #prefix: string;
-  readonly #done: Promise<void>;
-  #stopped = false;
+  rounds = 0;
+  #running: { isStopped: boolean; done?: Promise<void> } = { isStopped: true };
 
-  private constructor(client: RespClient, prefix: string) {
-    this.#client = client;
-    this.#prefix = prefix;
-    this.#done = this.#run();
+  async moveTo({ port }: MixedNode): Promise<void> {
+    await this.stop();
+    const client = await RespClient.connect(port);
+    const running: { isStopped: boolean; done?: Promise<void> } = this.#running = { isStopped: false };
+    running.done = this.#run(client, running).finally(() => client.close());
+    // `stop` reports a failure.
+    running.done.catch(() => {});
+    await this.goOn();
   }
-  static async start({ port }: MixedNode, prefix: string): Promise<Writer> {
-    return new Writer(await RespClient.connect(port), prefix);
-  }
-
-  async #run(): Promise<void> {
-    for (let value = 0; !this.#stopped; value++) {
-      const key = `${this.#prefix}:${value % 500}`;
-      if ((await this.#client.call("SET", key, value)).text === "OK") this.acknowledged.set(key, String(value));
+  async #run(client: RespClient, running: { readonly isStopped: boolean }): Promise<void> {
+    for (; !running.isStopped; this.rounds++) {
+      const replies = await client.pipeline(COUNTERS.map((key) => ["INCR", key]));
+      assertEquals(replies.map(({ text }) => text), COUNTERS.map(() => String(this.rounds + 1)));
+      await new Promise((resolve) => setTimeout(resolve, 2));
     }
+  }
+  async goOn(): Promise<void> {
+    const { rounds } = this;
+    await Promise.race([this.#running.done, until("the client has written more", () => this.rounds > rounds + 20)]);
   }
   async stop(): Promise<void> {
-    this.#stopped = true;
-    await this.#done;
-    this.#client.close();
+    this.#running.isStopped = true;
+    await this.#running.done;
   }
+  [Symbol.asyncDispose] = this.stop;
 }
 
+async function assertCounts(ring: MixedRing, { rounds }: Writer): Promise<void> {
+  const expected = COUNTERS.map(() => String(rounds));
+  for (const { name, engine } of ring.nodes) {
+    using client = await RespClient.connect(engine.port);
+    const read = async () => (await client.call("MGET", ...COUNTERS)).items!.map(({ text }) => text);
+    await until(`${name} has all writes`, async () => (await read()).join() === expected.join())
+      .catch(async () => assertEquals(await read(), expected, name));
+  }
+}
+async function ask({ statsPort }: MixedNode, path: string, method = "GET"): Promise<string> {
+  return await (await fetch(`http://127.0.0.1:${statsPort}${path}`, { method })).text();
+}
+const hasPrimaries = async (node: MixedNode) => JSON.parse(await ask(node, "/topology")).placements !== null;
+
 testWithOriginal(
-  ["redis-server", "redis-cli"],
-  "replacing a C Dynomite ring node by node loses no acknowledged write",
+  ["redis-server"],
+  "replacing a C Dynomite ring node by node, and switching to ordered replication, loses and repeats no write",
   async () => {
-    assertEquals(steps.length, 7);
+    assertEquals(steps.length, 3);
     await using ring = await startMixedRing([c("dc1", "rack1"), c("dc1", "rack2"), c("dc1", "rack3")]);
-    const acknowledged = new Map<string, string>();
+    await using writer = new Writer();
     for (const [i, replaced] of ring.nodes.entries()) {
-      const other = ring.nodes[(i + 1) % 3]!;
-      const writer = await Writer.start(other, `round${i}`);
-      try {
-        await until("the client has written 100 keys", () => writer.acknowledged.size > 100);
-        await ring.replace(i, "Deno");
-        await ring.connected();
-        for (const { command, output } of steps) {
-          await checkExamples([{ command: withAddresses(command, replaced, other), output }], numberMap([]), ".");
-        }
-      } finally {
-        await writer.stop();
+      await writer.moveTo(ring.node(i === 0 ? 1 : 0));
+      await replaced.crash();
+      replaced.kind = "Deno";
+      await replaced.start("-c node.yml --set start_state=standby").process.serving();
+      await writer.moveTo(replaced);
+      for (const { command, output } of steps) {
+        const example = { command: command.replace("10.0.0.2:22222", `127.0.0.1:${replaced.statsPort}`), output };
+        await checkExamples([example], numberMap([]), ".");
       }
-      for (const [key, value] of writer.acknowledged) acknowledged.set(key, value);
-      assert(writer.acknowledged.size > 100);
-      // Every rack has all acknowledged writes, including the one whose node was replaced.
-      for (const [j, { engine }] of ring.nodes.entries()) {
-        using client = await RespClient.connect(engine.port);
-        let values: string[] = [];
-        await until(`node ${j} has all acknowledged writes`, async () => {
-          values = (await client.pipeline([...acknowledged.keys()].map((key) => ["GET", key]))).map(({ text }) => text);
-          return [...acknowledged.values()].every((value, at) => value === values[at]);
-        }).catch(() => assertEquals(values, [...acknowledged.values()], `node ${j} after round ${i}`));
-      }
+      await writer.goOn();
+      await writer.stop();
+      await assertCounts(ring, writer);
+      await ring.connected();
     }
-    for (const { port } of ring.nodes) {
-      using client = await RespClient.connect(port);
-      assertEquals((await client.call("MGET", ...acknowledged.keys())).items!.map(({ text }) => text), [
-        ...acknowledged.values(),
-      ]);
+
+    await writer.moveTo(ring.node(0));
+    assert(!await hasPrimaries(ring.node(0)));
+    assertStringIncludes(await ask(ring.node(0), "/topology"), "Set replication: ordered");
+    const fileOfC = await Deno.readTextFile(`${ring.node(2).disk}/node.yml`);
+    for (const node of ring.nodes) {
+      await Deno.writeTextFile(`${node.disk}/node.yml`, "  replication: ordered\n", { append: true });
+      assertStringIncludes(await ask(node, "/reload", "POST"), "changed: replication");
     }
-    // A node can be replaced by C Dynomite again.
-    await ring.replace(0, "C");
-    await ring.connected();
-    using client = await RespClient.connect(ring.nodes[0]!.port);
-    const [key, value] = [...acknowledged][0]!;
-    assertEquals((await client.call("GET", key)).text, value);
+    for (const node of ring.nodes) await until(`${node.name} has primaries`, () => hasPrimaries(node));
+    await writer.goOn();
+    await writer.stop();
+    await assertCounts(ring, writer);
+
+    await Deno.writeTextFile(`${ring.node(2).disk}/node.yml`, fileOfC);
+    await ring.replace(2, "C");
+    const isRefused = async () =>
+      (await ask(ring.node(0), "/topology")).includes("runs C Dynomite, which this cluster");
+    await until("the C node is refused", isRefused, RECONNECT_MS);
+    await writer.moveTo(ring.node(1));
+    assert(await hasPrimaries(ring.node(0)));
   },
 );

@@ -86,7 +86,6 @@ testWith(
 
       await enter("WRITES_ONLY");
       const missed = (await cluster.node(0).stats()).missed_writes;
-      const from = last + 1;
       // Longer than any timeout: what waits at the node has none.
       for (const end = Date.now() + 2_000; Date.now() < end;) await write(5);
       assertEquals([(await store.call("DBSIZE")).text, (await cluster.node(0).stats()).missed_writes], ["0", missed]);
@@ -98,7 +97,7 @@ testWith(
       await until("it is NORMAL", async () => await stats(1, "/state/get_state") === "State: NORMAL\n", LIMIT_MS);
       await until("it has the last", async () => (await store.call("GET", "key")).text === String(last), LIMIT_MS);
       const list = (await store.call("LRANGE", "list", "0", "-1")).items!.map(({ text }) => Number(text));
-      assertEquals(list, Array.from({ length: last - from + 1 }, (_, i) => from + i));
+      assertEquals(list, Array.from({ length: last }, (_, i) => i + 1));
       assertEquals((await cluster.node(0).stats()).missed_writes, missed);
       assertEquals((await visitor.call("LLEN", "list")).text, String(list.length));
 
@@ -136,6 +135,8 @@ testWithOriginal(["redis-server"], "two racks with C Dynomite: what each does wi
   assertEquals((await atC.call("SET", "k", "three")).text, "OK");
   assertEquals((await ourStore.call("EXISTS", "k")).text, "0");
   await enterState(own, "normal");
+  const isNormal = async () => await ask("127.0.0.1", own.statsPort, "/state/get_state") === "State: NORMAL\n";
+  await until("it is filled from C's rack", isNormal, LIMIT_MS);
   await arrives(ourStore, "three");
   assertEquals((await atC.call("SET", "k", "four")).text, "OK");
   await arrives(ourStore, "four");

@@ -16,9 +16,9 @@ import { SimRedis } from "../support/sim_redis.ts";
 /** The options under test, as a file with these lines has them. */
 function optionsOf(...lines: string[]): Partial<Conf> {
   const { conf } = parseConf(["p:", "listen: 10.0.0.1:8102", "servers: 127.0.0.1:1", ...lines].join("\n  "), "p.yml");
-  const { readConsistency, writeConsistency, atomicCommands, dataStore, replication, keepsLeaderless } = conf;
+  const { readConsistency, writeConsistency, atomicCommands, dataStore, replication } = conf;
   const sources = Object.fromEntries(lines.map((line) => [line.split(":")[0], "file"]));
-  return { readConsistency, writeConsistency, atomicCommands, dataStore, replication, keepsLeaderless, sources };
+  return { readConsistency, writeConsistency, atomicCommands, dataStore, replication, sources };
 }
 const nodeOf = ({ nodes }: SimCluster, index: number) => nodes[index]!.running.node;
 function noticesAt(cluster: SimCluster, index: number): string {
@@ -68,8 +68,9 @@ Deno.test("status says that a quorum needs both of two racks, unless the levels 
 Deno.test("unnamed levels are dc_one from the first answer of a C node until it is replaced", async () => {
   const conf = optionsOf("read_consistency: dc_quorum");
   await using cluster = await SimCluster.start(racks(2), { conf });
+  for (const index of [0, 1]) await cluster.crash(index);
+  await cluster.restart(0);
   const { levels } = nodeOf(cluster, 0);
-  await cluster.crash(1);
   {
     using _legacy = new FakePeer(cluster.network, "10.0.0.2");
     await cluster.clock.run(15_000);
@@ -189,7 +190,6 @@ async function send(cluster: SimCluster, index: number, requests: string): Promi
   client.connection.close();
   return lines;
 }
-const haveLogs = ({ nodes }: SimCluster) => nodes.map(({ running }) => running.node.logs.hasLogs);
 
 Deno.test("a node in front of Memcached gets the deletions that it has missed", async () => {
   await using cluster = await SimCluster.start(racks(3), { conf: optionsOf(MEMCACHED), hasMemcached: true });
@@ -202,46 +202,6 @@ Deno.test("a node in front of Memcached gets the deletions that it has missed", 
   await cluster.ready();
   assertEquals(["gone", "kept"].map((key) => cluster.memcached[2]!.get(key)), [undefined, "old"]);
 });
-
-for (const size of [1, 2]) {
-  Deno.test(`leaderless Memcached servers are merged only on request (${size} per rack)`, async () => {
-    const conf = optionsOf(MEMCACHED, "replication: leaderless");
-    await using cluster = await SimCluster.start(racks(3, size), { conf, hasMemcached: true, splitsOnceIn: 0 });
-    const keys = [..."abcdefgh"];
-    const indexes = [...cluster.nodes.keys()];
-    const setAll = async (index: number, value: string) =>
-      assertEquals(await send(cluster, index, keys.map((key) => set(key, value)).join("")), keys.map(() => "STORED"));
-    const contents = () => cluster.memcached.map((server) => keys.map((key) => server.get(key)));
-    const restartAll = async (conf: Partial<Conf>, whileDown = (_index: number) => Promise.resolve()) => {
-      for (const index of indexes) {
-        await cluster.stop(index);
-        await whileDown(index);
-        await cluster.reconfigure(index, conf);
-        await cluster.ready();
-        await cluster.clock.run(1_000);
-      }
-      await cluster.clock.run(10_000);
-    };
-    await setAll(0, "old");
-    // Each node misses the latest values in one of the rounds, and a merge would spread its stale ones.
-    for (const stale of [0, indexes.at(-1)!]) {
-      let expected: ReturnType<typeof contents> = [];
-      await restartAll(optionsOf(MEMCACHED), async (index) => {
-        if (index !== stale) return;
-        await setAll(size, `after-${stale}`);
-        await cluster.clock.run(100);
-        expected = contents();
-      });
-      assertEquals(contents(), expected);
-      assertEquals(haveLogs(cluster), indexes.map(() => false));
-      for (const index of indexes) assertMatch(noticesAt(cluster, index), /replication=leaderless.* is unsafe/);
-    }
-    await setAll(0, "last");
-    await restartAll(optionsOf(MEMCACHED, "replication: ordered"));
-    assertEquals(haveLogs(cluster), indexes.map(() => true));
-    assertEquals(contents().flat().filter(Boolean), Array(3 * keys.length).fill("last"));
-  });
-}
 
 // ---- Access
 /** What a program on another machine gets for a request at the peer port. */

@@ -1,5 +1,5 @@
 /** Comparing and repairing the copies of simulated clusters, while clients write. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import type { VerifyReport } from "../../core/reports/verify_report.ts";
 import { type NodeLocation, racks, SimCluster } from "../support/sim_cluster.ts";
 
@@ -103,10 +103,11 @@ Deno.test("verify says which nodes it couldn't compare, and stops when it is tol
   assertEquals(verifier.start({ repairs: false, keysPerSecond: 2 }), "a verification is already running");
   await cluster.clock.run(20_000);
   assert(verifier.report!.comparedKeys < 100, "it keeps to the rate");
-  let isRepaired: boolean | undefined;
-  verifier.repair(100_000).then((result) => isRepaired = result);
-  await cluster.clock.until(() => isRepaired !== undefined, 30_000);
-  assertEquals([isRepaired, verifier.report!.repairs], [true, true], "a repair doesn't wait for a comparison");
+  let problem: string | undefined;
+  verifier.repair("quorum").then((result) => problem = result);
+  await cluster.clock.until(() => problem !== undefined, 30_000);
+  assert(verifier.report!.repairs, "a repair doesn't wait for a comparison");
+  assertMatch(problem!, /^10.0.0.3:8101 can't be read/);
   verifier.start({ repairs: false, keysPerSecond: 10 });
   verifier.stop();
   assertEquals(verifier.report!.state, "stopped");

@@ -3,9 +3,11 @@
  * NORMAL. In the end no acknowledged write may be missing or applied twice, and the writes of each client must be in
  * order. With a log, the node gets its copy by itself.
  */
-import { assert, assertEquals } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
+import { encode } from "../../core/lib/bytes.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
+import { CountedWrites } from "../support/counted_writes.ts";
 import type { LineClient } from "../support/line_client.ts";
 import { racks, show, type SimClient, SimCluster } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
@@ -69,13 +71,6 @@ async function write(cluster: SimCluster, writers: readonly Writer[], ms: number
   }
 }
 
-/** Copies the strings from one engine to another, as an operator's tool does. */
-async function copyRegisters(cluster: SimCluster, from: number, to: number, writers: readonly Writer[]): Promise<void> {
-  for (const { register } of writers) {
-    await cluster.engine(to, "SET", register, await cluster.engine(from, "GET", register));
-  }
-}
-
 for (const seed of seeds) {
   for (const level of [Consistency.One, Consistency.Quorum]) {
     const conf = { readConsistency: level, writeConsistency: level };
@@ -105,52 +100,74 @@ for (const seed of seeds) {
         assertEquals(await cluster.engines("LRANGE", list, "0", "-1"), [values, values, values]);
       }
     });
+  }
+}
 
-    Deno.test(`warm-up under load loses no acknowledged write and keeps the order: leaderless, seed ${seed}, level ${level}`, async () => {
-      await using cluster = await startGossiping(racks(3), conf, seed);
-      const writers: Writer[] = [];
-      for (const [i, node] of [0, 0, 1, 2].entries()) {
-        writers.push(new Writer(await cluster.connect(node), `w${i}`, seed + i));
-      }
-      const missed = () =>
-        [0, 1, 2].reduce((sum, index) => sum + nodeOf(cluster, index).metrics.stats.missed_writes, 0);
-      await write(cluster, writers, 50);
-      await enter(cluster, 1, "STANDBY");
-      await write(cluster, writers, 50);
-      // The node has lost its data.
-      assertEquals(await cluster.engine(1, "FLUSHALL"), "OK");
-      assert(missed() > 0, "a node in STANDBY misses what is written");
-      await enter(cluster, 1, "WRITES_ONLY");
-      await write(cluster, writers, 50);
-      // From now on all nodes know the state, and no older request is in flight.
-      const before = missed();
-      await write(cluster, writers, 50);
-      await copyRegisters(cluster, 0, 1, writers);
-      // Deferred writes must not time out.
-      await write(cluster, writers, 7_000, 250);
-      assert(nodeOf(cluster, 1).localStore.deferred.count > 300, "no writes were deferred");
-      nodeOf(cluster, 1).states.set("RESUMING");
-      await write(cluster, writers, 100);
-      nodeOf(cluster, 1).states.set("NORMAL");
-      await write(cluster, writers, 100);
-      await cluster.clock.until(() => writers.every(({ idle }) => idle) && nodeOf(cluster, 1).states.own === "NORMAL");
+// ---- Leaderless replication
+const layouts = [
+  ["three racks at dc_quorum", racks(3), Consistency.Quorum, 3],
+  ["two racks at dc_one", racks(2, 2), Consistency.One, 2],
+  ["two datacenters", [...racks(2), ...racks(2, 1, "dc2")], Consistency.One, 4],
+] as const;
+for (const seed of simSeeds(1)) {
+  for (const [name, locations, level, copies] of layouts) {
+    Deno.test(`a leaderless node that is filled under load has each write once: ${name}, seed ${seed}`, async () => {
+      const conf = { readConsistency: level, writeConsistency: level };
+      const options = { seed, conf, delayMs: 1, jitterMs: 5, remoteDelayMs: 30, splitsOnceIn: 0 };
+      await using cluster = await SimCluster.leaderless(locations, options);
+      const writes = new CountedWrites(cluster);
+      const others = [...cluster.nodes.keys()].filter((index) => index !== 1);
+      await cluster.stop(1);
       await cluster.clock.run(100);
-      for (const writer of writers) writer.close();
-      assertEquals([missed(), nodeOf(cluster, 1).localStore.deferred], [before, { count: 0, bytes: 0 }]);
-      for (const { register, list, last, errors } of writers) {
-        assertEquals(errors, []);
-        assertEquals(await cluster.engines("GET", register), [0, 1, 2].map(() => String(last)));
-        // The list was not copied: it has the writes since WRITES_ONLY, each once and in order.
-        const values = (await cluster.engine(1, "LRANGE", list, "0", "-1")).slice(1, -1).split(" ").map(Number);
-        assertEquals(values, Array.from({ length: values.length }, (_, i) => last - values.length + 1 + i));
-        assert(values.length > 50 && values.length < last, `the list has ${values.length} of ${last} values`);
-        for (const index of [0, 2]) assertEquals(await cluster.engine(index, "LLEN", list), String(last));
+      await writes.start(others);
+      await cluster.clock.run(300);
+      await cluster.reconfigure(1, { startState: "writes_only" });
+      await writes.start([1]);
+      await cluster.clock.run(6_000);
+      // An operator's copy, which includes deferred writes, and a key that has been deleted since.
+      const own = (key: string) => nodeOf(cluster, 1).dataStore.ownsKey!(encode(key), 0);
+      for (const key of Array.from({ length: 8 }, (_, i) => `counter${i}`).filter(own)) {
+        await cluster.engine(1, "SET", key, await cluster.call(0, "GET", key));
       }
-      // The node serves reads again.
-      assertEquals(await cluster.call(1, "GET", writers[0]!.register), String(writers[0]!.last));
+      await cluster.engine(1, "SET", [..."abcdefgh"].find(own)!, "deleted");
+      nodeOf(cluster, 1).states.set("NORMAL");
+      await cluster.clock.until(() => nodeOf(cluster, 1).states.own === "NORMAL");
+      await cluster.clock.run(300);
+      await writes.stop();
+      await writes.check(copies);
+      assertEquals(await cluster.engine(1, "EXISTS", ..."abcdefgh"), "0");
     });
   }
 }
+
+Deno.test("a leaderless node without a source serves no read, and says how to go on", async () => {
+  await using cluster = await SimCluster.leaderless(racks(2), { splitsOnceIn: 0 });
+  assertEquals(await cluster.call(0, "SET", "k", "v"), "OK");
+  await cluster.reconfigure(1, { startState: "writes_only" });
+  const { states, insight } = nodeOf(cluster, 1);
+  nodeOf(cluster, 0).states.set("STANDBY");
+  states.set("NORMAL");
+  await cluster.clock.run(10_000);
+  assertEquals(states.own, "RESUMING");
+  assertMatch(insight.whyNotReady()!, /can't be filled: 10.0.0.1:8101 can't be read.*\/state\/standby/);
+  nodeOf(cluster, 0).states.set("NORMAL");
+  await cluster.clock.until(() => states.own === "NORMAL", 60_000);
+  assertEquals(await cluster.engine(1, "GET", "k"), "v");
+});
+
+Deno.test("a leaderless node in front of Memcached is filled, too", async () => {
+  const conf = { dataStore: "memcached" } as const;
+  await using cluster = await SimCluster.leaderless(racks(2), { conf, hasMemcached: true, splitsOnceIn: 0 });
+  const client = await connectMemcached(cluster, 0);
+  await callMemcached(cluster, client, "set n 0 0 1\r\n1\r\nset gone 0 0 1\r\nx\r\n");
+  await cluster.stop(1);
+  await callMemcached(cluster, client, "incr n 1\r\ndelete gone\r\nset new 0 0 1\r\ny\r\n");
+  await cluster.reconfigure(1, { startState: "writes_only" });
+  nodeOf(cluster, 1).states.set("NORMAL");
+  await cluster.clock.until(() => nodeOf(cluster, 1).states.own === "NORMAL");
+  assertEquals(["n", "gone", "new"].map((key) => cluster.memcached[1]!.get(key)), ["2", undefined, "y"]);
+  client.connection.close();
+});
 
 Deno.test("Memcached: node states refuse and defer requests, also those with noreply", async () => {
   await using cluster = await startGossiping(racks(2), { dataStore: "memcached" });
@@ -171,7 +188,15 @@ Deno.test("Memcached: node states refuse and defer requests, also those with nor
   await enter(cluster, 1, "NORMAL");
   // Node 1 must now reply from its own engine.
   await enter(cluster, 0, "STANDBY");
-  assertEquals(await call(second, "get a b c\r\n"), ["VALUE a 0 2", "71", "VALUE c 0 1", "1", "END"]);
+  assertEquals(await call(second, "get a b c\r\n"), [
+    "VALUE a 0 2",
+    "71",
+    "VALUE b 0 1",
+    "1",
+    "VALUE c 0 1",
+    "1",
+    "END",
+  ]);
   await enter(cluster, 1, "STANDBY");
   const refused = "needs 1 of 2 racks, 0 answered: rack2 (embedded) refused it, rack1 (10.0.0.1:8101) is STANDBY";
   const [read, write] = await call(second, "get a\r\nset a 0 0 1\r\n1\r\n");

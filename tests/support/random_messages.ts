@@ -85,8 +85,8 @@ export class RandomMessages {
     });
     return {
       offersLog: this.flag(),
-      hasMerged: this.flag(),
-      hasRepaired: this.flag(),
+      isEmpty: this.flag(),
+      isRepaired: this.flag(),
       hasLegacyPeer: this.flag(),
       hasAllKeys: this.flag(),
       cluster: this.optional(() => this.integer().toString(16)),
@@ -401,7 +401,6 @@ export class RandomMessages {
       divergent: this.list(this.entry),
       isLast: this.flag(),
       needsAllKeys: this.flag(),
-      hasMerged: this.flag(),
       uncertainKeys: this.list(this.keyName),
       deletesExpired: this.flag(),
       needsEarlier: this.flag(),

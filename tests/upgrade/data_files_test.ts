@@ -52,11 +52,13 @@ async function open(fixture: Fixture): Promise<void> {
   await using cluster = await StoredCluster.open(layout, fixture.release);
   cluster.password = layout.password;
   await unpack(fixture, cluster.folder);
+  // 0.1 has no other kind of replication, and only an operator changes it.
+  const staysBehind = fixture.release === 1 ? "leaderless" : layout.staysBehind;
   const check = async (count: number) => {
     await cluster.untilReady();
     await layout.check(cluster);
     for (const node of cluster.nodes) assertEquals(await increment(cluster, layout, node), `${count}`);
-    await untilVersion(cluster, layout.staysBehind ? VERSIONS[layout.staysBehind] : OWN_VERSION);
+    await untilVersion(cluster, staysBehind ? VERSIONS[staysBehind] : OWN_VERSION);
   };
   await cluster.explain(async () => {
     // The first nodes run without their peers for a while.
@@ -67,7 +69,7 @@ async function open(fixture: Fixture): Promise<void> {
     await check(2);
     // The reads have seen only the values of the primaries.
     await cluster.operate("verify");
-    if (layout.staysBehind !== "held") return;
+    if (staysBehind !== "held") return;
     await cluster.operate("finish-upgrade");
     await untilVersion(cluster, OWN_VERSION);
     await layout.check(cluster);

@@ -67,7 +67,7 @@ export function findShortcomings(conf: Conf, platform: Platform): string[] {
     );
   }
   const hasPeers = conf.enableGossip || conf.dynSeeds.length > 0 || conf.dynSeedProvider !== "simple_provider";
-  const needsCache = hasPeers && conf.replication === "ordered" && conf.dataStoreSync !== "full";
+  const needsCache = hasPeers && conf.replication !== "leaderless" && conf.dataStoreSync !== "full";
   if (needsCache && server.kind === "embedded" && server.path && !platform.detectsCrash(dirname(server.path))) {
     lines.push(
       "after a crash, this node has no vote until it has caught up; to keep the vote, return to the default " +

@@ -193,7 +193,7 @@ function filesOf(files: FileSystem, path: string): string[] {
 /** True if ordered replication may span racks. The files then hold replication state tied to the current workers. */
 function sharesLogs(conf: Conf): boolean {
   const { replication, enableGossip, dynSeedProvider, dynSeeds, rack, datacenter } = conf;
-  if (replication !== "ordered") return false;
+  if (replication === "leaderless") return false;
   return enableGossip || dynSeedProvider !== "simple_provider" ||
     dynSeeds.some((seed) => seed.rack !== rack || seed.datacenter !== datacenter);
 }

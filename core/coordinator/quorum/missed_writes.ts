@@ -8,6 +8,8 @@ import type { Stats } from "../../stats/stats.ts";
 const REPORT_PERIOD_MS = 5_000;
 
 export class MissedWrites {
+  /** All missed writes since the start. Unlike the statistics, it is never reset. */
+  count = 0;
   readonly #stats: Stats;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -24,6 +26,7 @@ export class MissedWrites {
   }
 
   add(replica: Replica, failure: Failure): void {
+    this.count++;
     this.#stats.missed_writes++;
     this.#totals.set(replica.name, this.totalOf(replica.name) + 1);
     if (this.#counts.size === 0) this.#since = this.#clock.now();

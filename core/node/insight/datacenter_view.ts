@@ -6,12 +6,13 @@ import { type HotKeys, mergeHotKeys } from "../../stats/hot_keys.ts";
 import type { SlowEntry } from "../../stats/slow_log.ts";
 import { addressOf } from "../../system/transport.ts";
 import type { EventLog } from "../event_log.ts";
+import type { Repairs } from "../repairs.ts";
 import type { Timekeeper } from "../time/timekeeper.ts";
 import { type Answer, type Question, readMessage, type Respond, writeMessage } from "./messages.ts";
 import { type MonitoredNode, RemoteMonitors } from "./remote_monitors.ts";
 import { SlowCommands, type TimedNode } from "./slow_commands.ts";
 import { Stalls } from "./stalls.ts";
-import { Surveys } from "./surveys.ts";
+import { type Survey, Surveys } from "./surveys.ts";
 
 /** A node answers with its newest entries up to about this size. */
 const SLOW_LOG_LENGTH_MAX = 600 * 1024;
@@ -21,6 +22,7 @@ interface ViewingNode extends MonitoredNode, TimedNode {
   readonly parts: { readonly protocol: Protocol };
   readonly metrics: TimedNode["metrics"] & { readonly hotKeys: HotKeys };
   readonly eventLog: EventLog;
+  readonly repairs: Pick<Repairs, "answer">;
   readonly time: Pick<Timekeeper, "answer" | "receive">;
 }
 
@@ -80,6 +82,10 @@ export class DatacenterView implements DatacenterInsight {
     return { ...mergeHotKeys(lists), missing_nodes: missing };
   }
 
+  ask(addresses: readonly string[], question: Question): Promise<Survey> {
+    return this.#surveys.askNodes(addresses, question);
+  }
+
   startMonitoring(): Promise<void> {
     return this.#monitors.renew();
   }
@@ -98,6 +104,7 @@ export class DatacenterView implements DatacenterInsight {
     }
   }
   async #answer(question: Question, respond: Respond): Promise<Answer> {
+    if (question.type === "hold" || question.type === "keys") return await this.#node.repairs.answer(question);
     if (question.type === "monitor") return this.#monitors.grantLease(question.from, respond);
     if (question.type === "hot keys") return { hotKeys: this.#node.metrics.hotKeys.list() };
     const { entries, length } = await this.#readOwnSlowLog(question.count, question.resets);

@@ -21,6 +21,7 @@ import { decode, encode } from "../../lib/bytes.ts";
 import type { ClusterEvent } from "../../reports/admin_bodies.ts";
 import type { HotKeysJson } from "../../stats/hot_keys.ts";
 import type { SlowEntry } from "../../stats/slow_log.ts";
+import type { HoldQuestion, WriteCounts } from "../../verify/write_holds.ts";
 import type { TimeAnswer, TimeQuestion } from "../time/timekeeper.ts";
 
 /** A request whose reply was slow, as its client's node describes it. */
@@ -36,7 +37,16 @@ export interface SlowReply {
 
 export type SharedEvent = ClusterEvent & { readonly id: string };
 
+/** Asks for a page of a cache's keys (verify/item_copies.ts). */
+export interface KeysQuestion {
+  readonly type: "keys";
+  readonly cursor?: string | undefined;
+  readonly count: number;
+}
+
 export type Question =
+  | HoldQuestion
+  | KeysQuestion
   | { readonly type: "slow log"; readonly count: number; readonly resets: boolean }
   | { readonly type: "hot keys" }
   /** Asks for `lines` during the next seconds. `from` identifies the sender. */
@@ -50,6 +60,13 @@ export interface Answer {
   } | undefined;
   readonly hotKeys?: HotKeysJson | undefined;
   readonly hasDroppedLines?: boolean | undefined;
+  readonly writes?: WriteCounts | undefined;
+  /** The names are in Latin-1. */
+  readonly keys?: {
+    readonly names: readonly string[];
+    readonly cursor?: string | undefined;
+    readonly total?: number | undefined;
+  } | undefined;
 }
 
 export type Message =
@@ -77,12 +94,21 @@ const hotKey = object({
 const question = variant("type", [
   object({ type: literal("slow log"), count: number(), resets: boolean() }),
   object({ type: literal("hot keys") }),
+  object({
+    type: literal("hold"),
+    from: string(),
+    tokens: optional(array(number())),
+    marks: optional(array(string())),
+  }),
+  object({ type: literal("keys"), cursor: optional(string()), count: pipe(number(), minValue(1), maxValue(1024)) }),
   object({ type: literal("monitor"), from: string() }),
 ]);
 const answer = object({
   slowLog: optional(object({ length: number(), entries: array(slowEntry) })),
   hotKeys: optional(object({ sampled_requests: number(), window_seconds: number(), keys: array(hotKey) })),
   hasDroppedLines: optional(boolean()),
+  writes: optional(object({ session: string(), missed: number(), missedByCaller: number(), mixed: number() })),
+  keys: optional(object({ names: array(string()), cursor: optional(string()), total: optional(number()) })),
 });
 const slowReply = object({ ...timed, signatures: array(string()), ageMs: number() });
 const event = object({ id: string(), time: number(), type: string(), node: string(), text: string() });

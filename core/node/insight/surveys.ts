@@ -6,7 +6,7 @@ import { type Clock, within } from "../../system/clock.ts";
 import { addressOf } from "../../system/transport.ts";
 import { type Answer, type Message, type Question, writeMessage } from "./messages.ts";
 
-const ANSWER_MS = 2_000;
+export const ANSWER_MS = 2_000;
 /** With more questions in flight, further ones aren't sent. */
 const OPEN_MAX = 16 * 1024;
 
@@ -32,9 +32,12 @@ export class Surveys {
     this.#node = node;
   }
 
-  async ask(extent: Extent, question: Question): Promise<Survey> {
+  ask(extent: Extent, question: Question): Promise<Survey> {
+    return this.askNodes(this.#others(extent), question);
+  }
+  /** Asks the peers with these addresses, in any datacenter. */
+  async askNodes(asked: readonly string[], question: Question): Promise<Survey> {
     const { peers, clock } = this.#node;
-    const asked = this.#others(extent);
     const answers = new Map<string, Answer>();
     await Promise.all(asked.map(async (address) => {
       const id = this.#nextId++;

@@ -2,10 +2,8 @@
  * The cluster configuration: the ring that requests use, and whether its replicas share replication logs.
  * Configurations are numbered, and every node uses the latest one that it has stored or received from a peer.
  *
- *     leaderless ---> merging ---> agreed <---. the members agree on the next ring (ring_change.ts)
- *        ^  |                      ^  |  '----'
- *        |  '----------------------'  |
- *        '----------------------------'
+ *     leaderless <---> agreed <---. the members agree on the next ring (ring_change.ts)
+ *                         '-------'
  *
  * Only an agreed configuration is stored and takes precedence over the seeds. bootstrap.ts plans the other transitions.
  */
@@ -26,7 +24,7 @@ import type { Roster } from "./roster.ts";
 export const Phase = {
   /** No replication logs: either each key has a single replica, or replication is leaderless. */
   None: 0,
-  /** Writes go only to each key's preferred replica, while the other replicas send it the keys that it is missing. */
+  /** A step that 0.7 plans between the other two. This release neither prepares for it nor adopts it. */
   Merging: 1,
   /** All replicas of a shard share a replication log. */
   Running: 2,

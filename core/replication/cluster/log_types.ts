@@ -37,12 +37,11 @@ export interface RemoteReplica {
  * needs a full resync.
  * - `none`: no keys.
  * - `shared`: all keys, like other replicas.
- * - `only`: all keys, unlike any other replica. `changed` names the keys written during the merge, if they are known.
- * - `merged`: keys from leaderless replication, which were merged into the `only` replica (control/key_merge.ts).
+ * - `only`: all keys, unlike any other replica.
  */
-export type InitialKeys =
-  | { readonly type: "none" | "shared" | "merged" }
-  | { readonly type: "only"; readonly changed: ReadonlySet<string> | undefined };
+export interface InitialKeys {
+  readonly type: "none" | "shared" | "only";
+}
 
 /** The timeouts and intervals of replication, in ms. */
 export interface LogTimings {

@@ -56,9 +56,7 @@ export class Formation {
       if (hasCopies || this.#missingFounders.length === 0) this.#founders = [];
     }
     if (keyspace === "whole") return;
-    const { firstLogs, ownKeys } = this.#reconfigurator;
-    const mayStayLeaderless = firstLogs !== "allowed" && ownKeys.existedAtStart === true;
-    this.#isExempt ||= mayStayLeaderless || peers.hasCDynomitePeer || peers.hasSilentPeer ||
+    this.#isExempt ||= this.#reconfigurator.kind.wasLeaderless || peers.hasCDynomitePeer || peers.hasSilentPeer ||
       peers.all.some(({ membership }) => !membership.isOrdered) ||
       (isOneRack(topology.owners) && !peers.allMoveKeys);
   }

@@ -26,10 +26,11 @@ export interface RangeHold {
 }
 
 export interface ReplicationOptions {
-  /** The node is configured with `replication: ordered`. */
+  /** False with `replication: leaderless`. */
   readonly offersLog: boolean;
-  /** The logs don't start if that would merge the keys that several racks already have. */
-  readonly keepsLeaderless?: boolean;
+  /** See `KindOptions`. */
+  readonly isRequested?: boolean;
+  readonly mayBeLeaderless?: boolean;
   /** Keys can move between nodes. With workers on several machines, that needs gossip. */
   readonly canChange: boolean;
   readonly hasGossip: boolean;
@@ -84,7 +85,9 @@ export interface ReplicationParts extends
     | "connect"
     | "onHandshake"
   >,
-  Pick<ReconfiguratorParts, "repair" | "markWrites" | "movePrivateCopies"> {
+  Pick<ReconfiguratorParts, "repair" | "areRepaired" | "markWrites" | "movePrivateCopies"> {
+  /** The node has reported that it has replication logs. */
+  reportsLogs(node: TopologyNode): boolean;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
   onMayDiffer?(reason: string, cause?: "conflicts"): void;
   readonly clock: Clock;

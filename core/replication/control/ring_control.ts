@@ -8,7 +8,7 @@ import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import { sleep } from "../../system/clock.ts";
 import type { LogPeers } from "../membership/log_peers.ts";
 import { canShareLogs } from "../cluster/log_replica_sets.ts";
-import { includesPlace, ringId } from "../cluster/cluster_config.ts";
+import { includesPlace, isOneRack, ringId } from "../cluster/cluster_config.ts";
 import type { Reconfigurator } from "../membership/reconfigurator.ts";
 import type { LogLinks } from "../messages/log_links.ts";
 import type { ReplicationParts } from "./replication_parts.ts";
@@ -48,9 +48,17 @@ export class RingControl {
   get canHandOver(): boolean {
     return this.#reconfigurator.movesKeys && this.#peers.allMoveKeys;
   }
-  /** This node has refused to start the logs, because several racks already had keys. */
+  /** The cluster is leaderless, and this node hasn't been asked to change that. */
   get staysLeaderless(): boolean {
-    return this.#reconfigurator.firstLogs === "refused";
+    return this.#reconfigurator.kind.staysLeaderless;
+  }
+  /** Why the switch to ordered replication doesn't end, and the remedy. */
+  get whyNotOrdered(): string | undefined {
+    return this.#reconfigurator.whyNotOrdered;
+  }
+  /** Several racks share logs, which only the operator can end. */
+  get refusesLegacyPeers(): boolean {
+    return !isOneRack(this.#reconfigurator.config.ring);
   }
   /** The datastore supports replication logs, and the desired ring has several replicas of each key. */
   get allowsLogs(): boolean {
@@ -91,6 +99,11 @@ export class RingControl {
     return this.#reconfigurator.desired.groups;
   }
 
+  /** Asks for ordered replication, which starts once every node has been asked. */
+  requestLogs(): void {
+    this.#reconfigurator.kind.isRequested = true;
+    this.#update();
+  }
   /** Requests that a key group be created or dissolved, replacing this node's earlier request for that group. */
   requestGroup(request: GroupRequest): void {
     const { desired, config } = this.#reconfigurator;

@@ -402,8 +402,6 @@ export type Message =
     /** False if more divergent entries follow in another `join`. */
     readonly isLast: boolean;
     readonly needsAllKeys: boolean;
-    /** True if all of the replica's keys were merged into this primary before the log began (`InitialKeys`). */
-    readonly hasMerged: boolean;
     /** Additional keys whose values the replica needs, because unlogged writes may have changed them. */
     readonly uncertainKeys: readonly KeyName[];
     /** True if the replica's datastore deletes expired keys on its own, as a server does. */

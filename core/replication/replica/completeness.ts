@@ -19,8 +19,6 @@ export function hasAllKeys({ node, log, isPrimary, datacenters }: LogReplica): b
  */
 export function hasCaughtUp(replica: LogReplica): boolean {
   const { log, role, isPrimary } = replica;
-  // When logs start from merged keys, all nodes resync at the same time, and each still has its previous data.
-  if (log.initialKeys?.type === "merged") return true;
   return hasAllKeys(replica) && (isPrimary || (role.joinedEpoch >= 0 && (log.canVote || log.epoch.isDegraded)));
 }
 

@@ -92,8 +92,4 @@ export class LogTable {
   get areComplete(): boolean {
     return this.replicas.every(({ replicaSet }) => this.isComplete(replicaSet.id));
   }
-  /** The names of the keys that changed since the log of the shard began; undefined if they aren't known. */
-  changedKeys(replicaSet: number): ReadonlySet<string> | undefined {
-    return this.#replicaSets.get(replicaSet)?.replica?.log.changedKeys(0);
-  }
 }

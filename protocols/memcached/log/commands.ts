@@ -6,7 +6,6 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import { messageOf } from "../../../core/system/logger.ts";
 import { MemcachedExpiry } from "../expiry.ts";
 import { MemcachedRequestParser } from "../request_parser.ts";
-import { type Item, storeRequest } from "./item_effects.ts";
 
 /** The prefix of the key in an `existsCommand`. No client request starts with this byte. */
 const EXISTS = "\0";
@@ -24,9 +23,6 @@ export function existsReply(exists: boolean): Reply {
 /** The key of an `existsCommand`; undefined for another command. */
 export function keyOfExistsCommand({ bytes, start, end }: ClientCommand): string | undefined {
   return bytes[start] === EXISTS.charCodeAt(0) ? decodeLatin1(bytes, start + 1, end) : undefined;
-}
-export function createCommand(key: string, item: Item | undefined): ClientCommand | undefined {
-  return item && commandOf(storeRequest(key, item, "ME"));
 }
 function commandOf(bytes: Uint8Array): ClientCommand {
   const rest = { database: 0, replyFormat: 0, awaited: [], watched: undefined };

@@ -25,15 +25,7 @@ import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { rewriteCommand } from "../commands.ts";
 import { keyAt } from "../inspection.ts";
 import { isError } from "../reply_parser.ts";
-import {
-  createCommand,
-  existsCommand,
-  existsReply,
-  internalError,
-  keyOfExistsCommand,
-  OK,
-  RequestReader,
-} from "./commands.ts";
+import { existsCommand, existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
 import { effectsOf, flushEffect, flushTimeOf, hasFlag, mayCreate } from "./write_effects.ts";
 
@@ -51,9 +43,6 @@ export class ItemLogs extends EngineLogs {
   readonly deletionOf = ({ key }: KeyName): Effect => deletionOf(key);
   existsCommand(key: KeyName): ClientCommand {
     return existsCommand(key);
-  }
-  createCommand({ key }: KeyName): ClientCommand | undefined {
-    return createCommand(key, itemOf(this.#host.engine, encodeLatin1(key)));
   }
 }
 

@@ -4,7 +4,16 @@
  */
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
 import { BinaryReader, integer } from "../../../core/lib/binary_codec.ts";
-import { type ByteRange, ByteWriter, concatBytes, encode, encodeLatin1, SPACE } from "../../../core/lib/bytes.ts";
+import {
+  type ByteRange,
+  ByteWriter,
+  concatBytes,
+  CR,
+  decodeLatin1,
+  encode,
+  encodeLatin1,
+  SPACE,
+} from "../../../core/lib/bytes.ts";
 
 const LINE_END = encode("\r\n");
 /** Memcached reads times as 32-bit integers. */
@@ -54,6 +63,26 @@ export function metaRequest(name: string, key: string, flags: readonly string[],
 /** True if a key (latin-1) can't be a word of a command line. */
 export function needsBase64(key: string): boolean {
   return encodeLatin1(key).some((byte) => byte <= SPACE);
+}
+
+/** Encodes the `mg` request that reads an item without using it. */
+export function itemRequest(key: string): Uint8Array {
+  return metaRequest("mg", key, ["f", "t", "v", "u"]);
+}
+/** Reads the reply to `itemRequest`; undefined for a miss. The value is borrowed. */
+export function itemIn({ bytes, start, end }: ByteRange, nowMs: number): Item | undefined {
+  const [code, length, ...flags] = decodeLatin1(bytes, start, bytes.indexOf(CR, start)).split(" ");
+  if (code !== "VA") return undefined;
+  const numberOf = (letter: string) => Number(flags.find((flag) => flag[0] === letter)!.slice(1));
+  const seconds = numberOf("t");
+  return {
+    value: bytes.subarray(end - 2 - Number(length), end - 2),
+    flags: numberOf("f"),
+    expiresAt: seconds < 0 ? 0 : (Math.floor(nowMs / 1000) + seconds) * 1000,
+    cas: 0,
+    isStale: flags.includes("X"),
+    hasBinaryKey: false,
+  };
 }
 
 /** Encodes the `ms` request that stores an item. `more` holds additional flags. */

@@ -18,7 +18,7 @@ import { fixedReplies } from "../commands.ts";
 import { MemcachedExpiry, toServerTime } from "../expiry.ts";
 import { readTime, usage } from "../usage.ts";
 import { RequestReader } from "./commands.ts";
-import { type Item, metaRequest, needsBase64, requestOf } from "./item_effects.ts";
+import { type Item, itemIn, itemRequest, metaRequest, needsBase64, requestOf } from "./item_effects.ts";
 
 const SWEEP_MS = 1_000;
 /** The server runs on a monotonic clock, so only a pause or a drift changes its offset. */
@@ -163,19 +163,9 @@ export class ServerLink {
   }
   /** `found` is called if the item exists. Its value is borrowed. */
   readItem(key: string, found: (item: Item) => void): void {
-    this.send(metaRequest("mg", key, ["f", "t", "v", "u"]), (reply) => {
-      const [code, length, ...flags] = reply === undefined ? [] : lineOf(reply).split(" ");
-      if (code !== "VA") return;
-      const numberOf = (letter: string) => Number(flags.find((flag) => flag[0] === letter)!.slice(1));
-      const seconds = numberOf("t");
-      found({
-        value: reply!.bytes.subarray(reply!.end - 2 - Number(length), reply!.end - 2),
-        flags: numberOf("f"),
-        expiresAt: seconds < 0 ? 0 : (Math.floor(this.#parts.clock.wall() / 1000) + seconds) * 1000,
-        cas: 0,
-        isStale: flags.includes("X"),
-        hasBinaryKey: false,
-      });
+    this.send(itemRequest(key), (reply) => {
+      const item = reply && itemIn(reply, this.#parts.clock.wall());
+      if (item !== undefined) found(item);
     });
   }
 }

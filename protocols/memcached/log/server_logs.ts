@@ -11,7 +11,7 @@ import type { ServerHost, ServerReplicas } from "../../../core/storage/tcp_datas
 import { messageOf } from "../../../core/system/logger.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { CasMask } from "./cas_mask.ts";
-import { createCommand, existsCommand, RequestReader } from "./commands.ts";
+import { existsCommand, RequestReader } from "./commands.ts";
 import { deletionOf, requestOf } from "./item_effects.ts";
 import { Journal } from "./journal.ts";
 import { DumpRefused, KeyDumps } from "./key_dump.ts";
@@ -211,14 +211,6 @@ export class ServerLogs implements ServerReplicas, Server {
   readonly deletionOf = ({ key }: KeyName): Effect => deletionOf(key);
   existsCommand(key: KeyName): ClientCommand {
     return existsCommand(key);
-  }
-  createCommand({ key }: KeyName): Promise<ClientCommand | undefined> {
-    return this.#whenServing(async () => {
-      let command: ClientCommand | undefined;
-      this.link.readItem(key, (item) => command = createCommand(key, item));
-      await this.link.ask(requestOf(["mn"]));
-      return command;
-    });
   }
 
   /** Tries until `run` succeeds. Doesn't settle after `close`. */

@@ -105,7 +105,7 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     restore(key, dump, timeToLive, nowMs) {
       const value = new ReplyCursor().begin(dump);
       const ttl = integerOf(timeToLive);
-      if (value.isNull) return build("DEL %", key);
+      if (value.isNull || ttl === MISSING) return build("DEL %", key);
       const expiresAt = String(ttl < 0 ? 0 : Math.floor(nowMs) + ttl);
       // The replicas can have servers of different versions.
       const payload = toPortable(value.bytes.subarray(value.start, value.end));
@@ -113,7 +113,7 @@ export function copyCodec(table: CommandTable, toPortable: (payload: Uint8Array)
     },
     create(key, dump, timeToLive, nowMs) {
       const restore = this.restore(key, dump, timeToLive, nowMs);
-      if (restore.command.name !== "restore" || integerOf(timeToLive) === -2) return undefined;
+      if (restore.command.name !== "restore") return undefined;
       return resolvedRequest(table, ["EVAL", CREATE, "1", key, restore.arg(2), restore.arg(3)]);
     },
     logAgain: (key) => resolvedRequest(table, ["EVAL", REPLACE, "1", key]),

@@ -356,10 +356,6 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   readonly existsCommand = existsCommand;
   readonly deletionOf = deletionOf;
   readonly idleCommand = plainCommand(CommandKind.Write, commandOf("PING"), 0, 0);
-  async createCommand(key: KeyName): Promise<ClientCommand | undefined> {
-    const { codec } = this.#options;
-    return codec.readCreation(key, await this.#run(() => codec.copyRequest([key], undefined, 0)));
-  }
 
   /** Waits until the server answers. Doesn't settle after `close`. */
   async #run(request: () => Request): Promise<Reply> {

@@ -2,7 +2,7 @@
  * The commands that replicas send to their Redis server, besides those of clients, and the replies to them: replicas
  * apply effects, copy keys, and learn which keys the server expires or evicts.
  */
-import { type ClientCommand, type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../core/effects/effect.ts";
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import type { Credentials, Handshake, TransactionCodec } from "../../../core/frontend/protocol.ts";
@@ -32,7 +32,7 @@ import { moduleCommandAt } from "../commands/log_rules/modules.ts";
 import { isMessage } from "../commands/message_codec.ts";
 import { Resp2Replies } from "../commands/resp2.ts";
 import { Deletions, isDeletion, KEYS_MAX } from "../effects/deletions.ts";
-import { asWrite, deletionOf, overwrite } from "../effects/key_commands.ts";
+import { deletionOf, overwrite } from "../effects/key_commands.ts";
 import type { RedisProtocol } from "../protocol/mod.ts";
 import { convertPayload, isEmptyHash } from "../rdb/conversion.ts";
 import { FIELD_EXPIRY_VERSION, LATEST_VERSION, Type, VALKEY_VERSION, versionOf } from "../rdb/payload.ts";
@@ -521,7 +521,7 @@ export class RedisReplicaCodec {
     const values = keys.map((name) => {
       if (name.database !== selected) cursor.next();
       selected = name.database;
-      return this.#readCopy(name, cursor, ["REPLACE"]) ?? deletionOf(name);
+      return this.#readCopy(name, cursor) ?? deletionOf(name);
     });
     if (scan === undefined) return { values, names: [], cursor: SCAN_START };
     const { database } = scan;
@@ -531,22 +531,13 @@ export class RedisReplicaCodec {
     return { values, names, cursor: next };
   }
   /** Reads the replies to DUMP and PEXPIRETIME. Returns undefined if the key doesn't exist. */
-  #readCopy(key: KeyName, cursor: ReplyCursor, options: readonly string[]): Effect | undefined {
+  #readCopy(key: KeyName, cursor: ReplyCursor): Effect | undefined {
     const { value, isNull } = cursor.next();
     // Kept as a string, because very distant times exceed a number's precision.
     const expiresAt = cursor.next().text;
     // The key may have expired after DUMP.
     if (isNull || expiresAt === "-2" || isEmptyHash(value[0], value[1])) return undefined;
-    return overwrite(key, "RESTORE", expiresAt === "-1" ? "0" : expiresAt, value, ...options, "ABSTTL");
-  }
-  /**
-   * Takes the reply to `copyRequest([key])`. Returns a write that creates the key with this value, unless it exists.
-   */
-  readCreation(key: KeyName, reply: Reply): ClientCommand | undefined {
-    const cursor = this.#cursor.begin(reply).next();
-    if (key.database !== 0) cursor.next();
-    const creation = this.#readCopy(key, cursor, []);
-    return creation && asWrite(creation);
+    return overwrite(key, "RESTORE", expiresAt === "-1" ? "0" : expiresAt, value, "REPLACE", "ABSTTL");
   }
 }
 

@@ -117,7 +117,7 @@ for (const size of [3, 4]) {
 testInRegions("a repair gives all datacenters the home's value", { store: "redis" }, async (world) => {
   const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
   await world.mustHome(eu, "prefix lock:", "us");
-  const repairs = [() => eu.node!.autoRepair.request("a test"), () => eu.node!.verifier.repair(1000)];
+  const repairs = [() => eu.node!.autoRepair.request("a test"), () => eu.node!.verifier.repair("majority")];
   for (const repair of repairs) {
     await callAll(us, "SET lock:a right", "SET lock:b right", "DEL lock:c");
     await world.sleep(1000);

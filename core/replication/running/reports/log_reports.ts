@@ -194,9 +194,7 @@ export function reportConfigChange(
   } else if (isOneRack(config.ring)) {
     logger.notice("cross-shard request: replication log enabled until there has been none for 10 minutes", {});
   } else {
-    const isMerging = config.phase === Phase.Merging;
-    const next = isMerging ? "merging the keys of this node first" : "writes go through the primary of their key";
-    logger.notice("ordered replication is active: {next}", { next });
+    logger.notice("ordered replication is active: writes go through the primary of their key", {});
   }
 }
 

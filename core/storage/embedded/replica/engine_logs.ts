@@ -143,5 +143,4 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     return { keys, cursor: page.cursor };
   }
   abstract existsCommand(key: KeyName): ClientCommand;
-  abstract createCommand(key: KeyName): ClientCommand | undefined;
 }

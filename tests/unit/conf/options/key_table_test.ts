@@ -319,8 +319,8 @@ const ours: readonly Row[] = [
   { key: "databases", default: "auto", valid: [own("1"), own("1024")], invalid: [...notIntegers, "0", "1025"] },
   {
     key: "replication",
-    default: "ordered",
-    valid: [own("leaderless"), own("ordered")],
+    default: "auto",
+    valid: [own("auto"), own("leaderless"), own("ordered")],
     invalid: ["0", "''"],
   },
   {

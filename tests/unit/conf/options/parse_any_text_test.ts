@@ -98,7 +98,7 @@ Deno.test("parseConf() reads back what formatField() writes", async () => {
     const entries = Object.entries(written).map(entry);
     const text = flow ? `p: {${entries.join(",\n  ")}}` : `p:\n${entries.map((line) => `  ${line}\n`).join("")}`;
     // What is written back names `replication`.
-    const { keepsLeaderless: _, ...conf } = read(text);
+    const conf = read(text);
     const values = conf as unknown as Record<string, unknown>;
     const again = optionRows.flatMap(([field, option]) => {
       const texts = option.notice === undefined ? formatField(option, values[field]) : [];

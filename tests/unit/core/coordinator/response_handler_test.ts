@@ -7,6 +7,7 @@ import { ReplyQueue } from "../../../../core/frontend/reply_queue.ts";
 import type { Replica } from "../../../../core/contracts/replica.ts";
 import { NO_VOTE, type ReplicaPlan } from "../../../../core/coordinator/quorum/replica_plan.ts";
 import { InboundMeasures } from "../../../../core/stats/measures.ts";
+import { WritesInFlight } from "../../../../core/coordinator/quorum/writes_in_flight.ts";
 import { Stats } from "../../../../core/stats/stats.ts";
 import { CollectedOutput } from "../../../support/collected_output.ts";
 import { lineCommand, LineProtocol, lineReply } from "../../../support/line_protocol.ts";
@@ -46,6 +47,7 @@ function setUp(memory = replyMemory()) {
   const pool: CountingPool = new CountingPool(() => new ResponseHandler(parts), 100);
   const missed: string[] = [];
   const parts: ResponseHandlerParts = {
+    writes: new WritesInFlight(),
     protocol,
     stats,
     pool,

@@ -68,6 +68,7 @@ function setUp(limits: DeferredWriteLimits = { count: 1000, bytes: 1 << 20 }) {
     clock,
     logger,
     onMissedWrite: (failure) => missed.push(String(failure)),
+    hasUnloggedReplicas: () => false,
     onStateChange: () => states.at(-1) === store.state || states.push(store.state),
   });
   const sink = new RecordingSink();
