@@ -1,6 +1,18 @@
 import type { Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 
+/** Measures a server's clock, and adapts writes to it. */
+export interface ServerTimes {
+  query(): Request;
+  /** The server's Unix ms in the reply to `query`, which may be `lagMs` behind; NaN if it has none. */
+  read(reply: Reply): number;
+  readonly lagMs: number;
+  /** Cheaper than reading a clock. */
+  hasAbsoluteTime(write: Request): boolean;
+  /** Makes a write's times relative, and shifts those that can't be by how far the server is ahead. */
+  convert(write: Request, nowMs: number, offsetMs: number): Request;
+}
+
 /**
  * Converts expiry times. Returned requests are either the argument itself, or belong to
  * the codec: their bytes are valid until the next call of the same method.
@@ -17,6 +29,8 @@ export interface ExpiryCodec {
    * possible TTL.
    */
   withRelativeTimes(write: Request, nowMs: number): Request;
+  /** Undefined unless a server with a wrong clock can be used. */
+  readonly serverTimes?: ServerTimes;
   /** A read that tests whether a datastore supports absolute times. Undefined if all datastores do. */
   readonly supportQuery: Request | undefined;
   isSupported(reply: Reply): boolean;

@@ -2,7 +2,7 @@
 import { ShardSubscriptions } from "./shard_subscriptions.ts";
 import type { Clock } from "../system/clock.ts";
 import { ChangeKind, type CursorPeers, type DataStore, type SnapshotService } from "../contracts/datastore.ts";
-import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
+import type { ExpiryCodec, ServerTimes } from "../contracts/expiry_codec.ts";
 import type { ServerSyncControl } from "../contracts/server_sync.ts";
 import { Throttled } from "../net/backpressure.ts";
 import {
@@ -20,6 +20,7 @@ import type { Request } from "../pipeline/request.ts";
 import { HopStats } from "../stats/hop_stats.ts";
 import { DatastoreStats } from "../stats/upstream_stats.ts";
 import type { LogDatastore } from "../effects/replica_datastore.ts";
+import { ServerClock } from "./server_clock.ts";
 import { patienceFor, type ServerWork } from "./server_work.ts";
 import { MessageOrder } from "./message_order.ts";
 import { DatastoreSubscription, type SubscriptionOptions } from "./datastore_subscription.ts";
@@ -86,6 +87,8 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
    */
   #hasAsked = false;
   #convertsTimes: boolean;
+  readonly #serverClock: ServerClock;
+  #isMeasuring = false;
 
   sessions = 0;
   onMessage: ((message: Request, isUnlogged?: boolean) => void) | undefined;
@@ -122,6 +125,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     const { expiry } = this.#protocol = protocol;
     this.#clock = parts.clock;
     this.#expiry = expiry;
+    this.#serverClock = new ServerClock(parts.clock);
     this.#timeoutMs = options.timeoutMs;
     this.#convertsTimes = expiry?.supportQuery !== undefined;
     this.#preconnects = options.preconnect;
@@ -249,6 +253,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     // Ask before the first client request: a time in the past has no exact relative form, and its key would exist for 1
     // ms.
     this.#askForSupport();
+    this.#measureClock();
     this.#sendQueries();
     this.#subscription?.connectNow();
     this.#changes?.connectNow();
@@ -300,8 +305,13 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     }
     const { expiresFrom } = request.command;
     // Without an expiry time there is nothing to convert: most SETs. Reading the clock would take longer than the rest.
-    if (!this.#convertsTimes || expiresFrom === undefined || request.argCount < expiresFrom) return false;
+    if (expiresFrom === undefined || request.argCount < expiresFrom) return false;
     const expiry = this.#expiry!;
+    if (expiry.serverTimes?.hasAbsoluteTime(request)) {
+      this.#resend(this.#forServerClock(request, expiry.serverTimes), sink, target, flags);
+      return true;
+    }
+    if (!this.#convertsTimes) return false;
     const converted = expiry.withRelativeTimes(request, Math.floor(this.#clock.wall()));
     if (converted === request) return false;
     this.send(converted, sink, target, flags);
@@ -327,6 +337,23 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     if (link instanceof Failure) return sink.onFailure(target, link);
     link.send(request, sink, target, flags);
     link.release();
+  }
+
+  /** Relative times are right by any clock, so the server gets them unless its clock is known to be right. */
+  #forServerClock(write: Request, times: ServerTimes): Request {
+    const { isCurrent, offsetMs } = this.#serverClock;
+    if (!isCurrent) this.#measureClock();
+    return isCurrent && offsetMs === 0 ? write : times.convert(write, this.#clock.wall(), offsetMs);
+  }
+  #measureClock(): void {
+    const times = this.#expiry?.serverTimes;
+    if (times === undefined || this.#isMeasuring || this.#serverClock.isCurrent) return;
+    this.#isMeasuring = true;
+    const askedAt = this.#clock.now();
+    void this.#ask(times.query()).then((reply) => {
+      this.#isMeasuring = false;
+      this.#serverClock.measured(askedAt, reply === undefined ? NaN : times.read(reply), times.lagMs);
+    });
   }
 
   #askForSupport(): void {
@@ -363,6 +390,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
     if (end.kind !== "reset" && end.kind !== "unsupported" && end.kind !== "missing") this.cursors?.renew();
     this.#isKnown = false;
     this.#hasAsked = false;
+    this.#serverClock.measured(0, NaN);
     this.#convertsTimes = this.#expiry?.supportQuery !== undefined;
     super.onDown(link, end);
   }

@@ -6,11 +6,11 @@
  *     ms k 5 T60          ms k 5 T1766000060           also mg, md and ma, and the flag N
  */
 import { ByteWriter, NINE, ZERO } from "../../core/lib/bytes.ts";
-import type { ExpiryCodec } from "../../core/contracts/expiry_codec.ts";
+import type { ExpiryCodec, ServerTimes } from "../../core/contracts/expiry_codec.ts";
 import { Request } from "../../core/pipeline/request.ts";
-import type { ServerClock } from "../../core/storage/server_clock.ts";
 import { fixedReplies, type MemcachedCommand, Syntax, timeArgs } from "./commands.ts";
 import { INT32_MAX } from "./numbers.ts";
+import { readTime, usage } from "./usage.ts";
 
 export const RELATIVE_SECONDS_MAX = 60 * 60 * 24 * 30;
 /** The first absolute time, in January 1970. */
@@ -19,18 +19,18 @@ const LETTER_T = 84;
 const LETTER_N = 78;
 
 export class MemcachedExpiry implements ExpiryCodec {
+  readonly serverTimes: ServerTimes = {
+    query: usage.query,
+    read: readTime,
+    lagMs: 1_000,
+    hasAbsoluteTime,
+    convert: (write, nowMs, offsetMs) => this.#convert(write, nowMs, offsetMs, toServerTime),
+  };
   readonly #out = new ByteWriter();
   readonly #request = new Request(fixedReplies.unknown);
 
   withAbsoluteTimes(write: Request, nowMs: number): Request {
     return this.#convert(write, nowMs, 0, toAbsolute);
-  }
-  /** Converts a write's absolute times for a server whose clock is wrong. */
-  forServer(write: Request, clock: { wall(): number }, server: ServerClock): Request {
-    // Most writes have no expiry time, and reading the clocks would take longer than the rest.
-    if (!hasAbsoluteTime(write)) return write;
-    const { offsetMs } = server;
-    return offsetMs === 0 ? write : this.#convert(write, clock.wall(), offsetMs, toServerTime);
   }
   #convert(write: Request, nowMs: number, offsetMs: number, convert: Conversion): Request {
     const { syntax } = write.command as MemcachedCommand;
@@ -108,7 +108,7 @@ function toAbsolute(time: number, nowMs: number): number {
 }
 /** The time that means the same to a server whose clock is `offsetMs` ahead. */
 export function toServerTime(time: number, nowMs: number, offsetMs: number): number {
-  if (time <= RELATIVE_SECONDS_MAX || offsetMs === 0) return time;
+  if (time <= RELATIVE_SECONDS_MAX) return time;
   const seconds = time - Math.floor(nowMs / 1000);
   if (seconds <= 0) return LONG_AGO;
   return seconds <= RELATIVE_SECONDS_MAX ? seconds : Math.min(time + Math.round(offsetMs / 1000), INT32_MAX);

@@ -178,10 +178,17 @@ Deno.test("a Redis server whose clock jumps ahead deletes no key elsewhere, and 
   assertEquals(await cluster.engines("GET", "lock"), ["holder", "holder", "holder"]);
 });
 
-for (const ms of [3_600_000, -3_600_000, 100 * DAY_MS]) {
-  Deno.test(`items expire on time in a Memcached server whose clock is ${ms / 3_600_000} h ahead`, async () => {
-    await using cluster = await start(racks(3), { hasMemcached: true, conf: { dataStore: "memcached" } });
+const serverClocks = (["ordered", "leaderless"] as const).flatMap((replication) =>
+  [3_600_000, -3_600_000, 100 * DAY_MS].map((ms) => ({ replication, ms }))
+);
+for (const { replication, ms } of serverClocks) {
+  Deno.test(`items expire on time in a Memcached server that is ${ms / 3_600_000} h ahead: ${replication}`, async () => {
+    await using cluster = await start(racks(3), { hasMemcached: true, conf: { dataStore: "memcached", replication } });
     for (const server of cluster.memcached) server.clockOffsetMs = ms;
+    // A server gets its time when it starts. Without a log, the node measures it on connecting and as it writes.
+    if (replication === "leaderless") {
+      for (const index of cluster.nodes.keys()) await cluster.reconfigure(index, {});
+    }
     await cluster.clock.run(11_000);
     const client = await connectMemcached(cluster, 0);
     const distant = Math.floor((cluster.clock.wall() + 60 * DAY_MS) / 1000);

@@ -16,15 +16,12 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import { fixedReplies } from "../commands.ts";
 import { MemcachedExpiry, toServerTime } from "../expiry.ts";
-import { readTime, usage } from "../usage.ts";
 import { RequestReader } from "./commands.ts";
 import { type Item, itemIn, itemRequest, metaRequest, needsBase64, requestOf } from "./item_effects.ts";
 
 const SWEEP_MS = 1_000;
 /** The server runs on a monotonic clock, so only a pause or a drift changes its offset. */
 const MEASURE_MS = 10_000;
-/** How far the time that the server reports can be behind its clock. */
-const TIME_LAG_MS = 1_000;
 const NO_OPERATION = requestOf(["mn"]);
 
 /** Receives a borrowed reply; undefined if the connection has ended. */
@@ -36,7 +33,7 @@ export class ServerLink {
   readonly #connection: UpstreamConnection;
   readonly #parts: UpstreamParts;
   readonly #requests = new RequestReader();
-  readonly #expiry = new MemcachedExpiry();
+  readonly #times = new MemcachedExpiry().serverTimes;
   readonly #clock: ServerClock;
   #measuredAt = 0;
   #stopSweep: (() => void) | undefined;
@@ -88,11 +85,14 @@ export class ServerLink {
   /** Requests that are sent after the reply have their expiry times converted to the server's clock. */
   measureClock(): void {
     const askedAt = this.#measuredAt = this.#parts.clock.now();
-    this.send(usage.query(), (reply) => reply && this.#clock.measured(askedAt, readTime(reply), TIME_LAG_MS));
+    const { query, read, lagMs } = this.#times;
+    this.send(query(), (reply) => reply && this.#clock.measured(askedAt, read(reply), lagMs));
   }
   /** Makes the server drop all its items at `time`, in Unix seconds. Rejects if the connection ends. */
   flushAt(time: number): Promise<string> {
-    return this.ask(requestOf(["flush_all", `${toServerTime(time, this.#parts.clock.wall(), this.#clock.offsetMs)}`]));
+    const { offsetMs } = this.#clock;
+    const sent = offsetMs === 0 ? time : toServerTime(time, this.#parts.clock.wall(), offsetMs);
+    return this.ask(requestOf(["flush_all", `${sent}`]));
   }
   reset(): void {
     this.#connection.reset();
@@ -124,8 +124,9 @@ export class ServerLink {
     else this.#held.push({ request: sent.copy(), onReply });
   }
   #sendNow(request: Request, onReply: OnReply): void {
-    const hasTimes = request.command.expiresFrom !== undefined;
-    this.#connection.send(hasTimes ? this.#expiry.forServer(request, this.#parts.clock, this.#clock) : request, {
+    const hasTimes = request.command.expiresFrom !== undefined && this.#times.hasAbsoluteTime(request);
+    const offsetMs = hasTimes ? this.#clock.offsetMs : 0;
+    this.#connection.send(offsetMs === 0 ? request : this.#times.convert(request, this.#parts.clock.wall(), offsetMs), {
       onReply(_, reply) {
         onReply(reply);
         return true;

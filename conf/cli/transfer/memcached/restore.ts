@@ -4,12 +4,13 @@ import { equalBytes } from "../../../../core/lib/bytes.ts";
 import type { TopologyBody } from "../../../../core/reports/admin_bodies.ts";
 import type { Entry } from "../../../../protocols/redis/rdb/rdb_file.ts";
 import { textOf } from "../../../../protocols/redis/wire/client/resp.ts";
+import { checkTime } from "../../../transfer/clocks.ts";
 import type { RdbFile } from "../../../transfer/files/rdb_reader.ts";
 import { sum } from "../../../transfer/keys.ts";
 import { amount, count } from "../../shared/format.ts";
 import type { ImportFlags } from "../import_command.ts";
 import type { TransferSession } from "../session.ts";
-import { BATCH_KEYS, findUnlisted, readItems, scanKeys, storeCommand } from "./items.ts";
+import { BATCH_KEYS, findUnlisted, readItems, scanKeys, statsOf, storeCommand } from "./items.ts";
 
 const EXAMPLES_MAX = 10;
 
@@ -34,6 +35,7 @@ export async function restoreItems(
   topology: TopologyBody,
 ): Promise<number> {
   const { client, progress } = session;
+  await checkTime(client.name, async () => 1000 * Number((await statsOf(client)).get("time")), 1_000);
   const unlisted = await findUnlisted(client, topology);
   if (unlisted !== undefined && verify) throw new TransferError(`--verify isn't possible: ${unlisted}`);
   if (onConflict === undefined) await requireEmpty(session, unlisted);
