@@ -70,6 +70,8 @@ export interface NodeReport {
   readonly settling?: Settling | undefined;
   /** A digest of the node's users (node/settings/users.ts). Undefined if the node doesn't share its users. */
   readonly users?: string | undefined;
+  /** The deleted users that its ACL file may still have. Undefined if the node can't drop deletions. */
+  readonly filedDeletions?: readonly string[] | undefined;
   /** The cluster-wide settings that clients have changed; undefined if there are none. */
   readonly settings?: readonly Setting[] | undefined;
   /** Digests of the values that the node's own configuration has for those settings. */
@@ -254,6 +256,7 @@ const report = object({
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),
   clients: orUndefined(clientPorts),
   serviceLevel: orUndefined(number()),
+  filedDeletions: orUndefined(array(string())),
   hasLogs: orUndefined(boolean()),
   replicationProblem: orUndefined(string()),
 });

@@ -23,7 +23,7 @@ import { nameIn, UserChanges } from "./user_changes.ts";
 import { type AclFile, labelOf, type UserDirectory, type UserSharing } from "../../contracts/users.ts";
 
 export interface SettingsPeer extends Pick<Peer, "up" | "legacy" | "send"> {
-  readonly report: Pick<NodeReport, "users" | "configured"> | undefined;
+  readonly report: Pick<NodeReport, "users" | "filedDeletions" | "configured"> | undefined;
 }
 
 export interface SharedUsersNode {
@@ -88,6 +88,23 @@ export class SharedUsers implements UserSharing {
   /** The deleted users whose deletion this node no longer needs for itself. */
   get droppable(): readonly string[] {
     return this.#changes.deleted.filter((name) => !this.#filed.has(name));
+  }
+  /** The other deleted users, which this node's ACL file may still have. */
+  get filedDeletions(): readonly string[] {
+    return this.#changes.deleted.filter((name) => this.#filed.has(name));
+  }
+  /**
+   * For a cluster without an agreed state: drops the deletions that all nodes have. A peer that has reported this
+   * node's digest has no other changes, and stamps its next ones later. C Dynomite has no users.
+   */
+  dropIfShared(): void {
+    const peers = this.#node.peers.list().filter(({ legacy }) => !legacy);
+    const agrees = ({ up, report }: SettingsPeer) =>
+      up && report?.users === this.digest && report.filedDeletions !== undefined;
+    if (this.#isAgreed || this.digest === "" || !peers.every(agrees)) return;
+    const filed = new Set(peers.flatMap(({ report }) => report!.filedDeletions!));
+    const names = this.droppable.filter((name) => !filed.has(name));
+    if (names.length > 0) this.drop(names, this.latest, this.#node.peers.list().length === 0);
   }
   /** See `UserChanges.drop`. */
   drop(names: readonly string[], at: number, isAlone: boolean): void {

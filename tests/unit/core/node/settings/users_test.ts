@@ -173,3 +173,18 @@ Deno.test("SharedUsers.droppable lacks the users that the ACL file may have", ()
   shared.drop(shared.droppable, shared.latest, false);
   assertEquals(file.changes, "deleted 5001 read\ndeleted 5002 saved\n");
 });
+
+Deno.test("SharedUsers.dropIfShared() waits for each peer's digest, and keeps what its ACL file may have", () => {
+  const { shared, peer } = create();
+  shared.changed(["filed", "other"]);
+  const both = shared.changes;
+  const outdated = [{ users: "another", filedDeletions: [] }, { users: shared.digest }];
+  for (const report of outdated) {
+    peer.report = report;
+    shared.dropIfShared();
+    assertEquals(shared.changes, both);
+  }
+  peer.report = { users: shared.digest, filedDeletions: ["filed"] };
+  shared.dropIfShared();
+  assertEquals(shared.changes, "dropped 5001\ndeleted 5000 filed\n");
+});
