@@ -25,9 +25,9 @@ async function askForOrder(cluster: SimCluster, indexes: Iterable<number> = clus
     assertEquals((await running.reload({ ...running.conf, replication: "ordered" })).applied, ["replication"]);
   }
 }
-async function awaitLogs(cluster: SimCluster, hasLogs: boolean): Promise<void> {
+async function awaitLogs(cluster: SimCluster, hasLogs: boolean, thenMs = 1_000): Promise<void> {
   await cluster.clock.until(() => haveLogs(cluster).join() === String(hasLogs), 60_000);
-  await cluster.clock.run(1_000);
+  await cluster.clock.run(thenMs);
 }
 async function repair(cluster: SimCluster, index: number): Promise<void> {
   const { verifier } = nodeOf(cluster, index);
@@ -62,8 +62,9 @@ for (const seed of simSeeds(1)) {
       await askForOrder(cluster, othersOf(cluster, 1));
       await cluster.clock.run(1_500);
       assertEquals(haveLogs(cluster), [false], "one node hasn't been asked");
+      await writes.start([0, 1, 2].flatMap((index) => Array(4).fill(index)), 3);
       await askForOrder(cluster, [1]);
-      await awaitLogs(cluster, true);
+      await awaitLogs(cluster, true, 100);
       await writes.stop();
       await writes.check(copies);
       for (const index of [0, 1]) await restart(cluster, writes, index, { replication: "ordered" });

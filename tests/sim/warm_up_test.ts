@@ -123,16 +123,18 @@ for (const seed of simSeeds(1)) {
       await cluster.clock.run(300);
       await cluster.reconfigure(1, { startState: "writes_only" });
       await writes.start([1]);
-      await cluster.clock.run(6_000);
+      await cluster.clock.run(1_000);
       // An operator's copy, which includes deferred writes, and a key that has been deleted since.
       const own = (key: string) => nodeOf(cluster, 1).dataStore.ownsKey!(encode(key), 0);
       for (const key of Array.from({ length: 8 }, (_, i) => `counter${i}`).filter(own)) {
         await cluster.engine(1, "SET", key, await cluster.call(0, "GET", key));
       }
       await cluster.engine(1, "SET", [..."abcdefgh"].find(own)!, "deleted");
+      await writes.start(others.flatMap((index) => Array(5).fill(index)), 3);
+      await cluster.clock.run(50);
       nodeOf(cluster, 1).states.set("NORMAL");
       await cluster.clock.until(() => nodeOf(cluster, 1).states.own === "NORMAL");
-      await cluster.clock.run(300);
+      await cluster.clock.run(50);
       await writes.stop();
       await writes.check(copies);
       assertEquals(await cluster.engine(1, "EXISTS", ..."abcdefgh"), "0");

@@ -16,11 +16,12 @@ export class CountedWrites {
     this.#cluster = cluster;
   }
 
-  async start(nodes: readonly number[]): Promise<void> {
+  /** Adds a client at each of these nodes. */
+  async start(nodes: readonly number[], pauseMs = PAUSE_MS): Promise<void> {
     for (const node of nodes) {
       const client = await this.#cluster.connect(node);
       const list = `list${this.#rounds.length + this.#running.length}`;
-      const stop = this.#cluster.clock.every(PAUSE_MS, () => {
+      const stop = this.#cluster.clock.every(pauseMs, () => {
         if (client.arrived.length < 2 * writer.sent) return;
         client.send([["INCR", `counter${writer.sent % COUNTERS}`], ["RPUSH", list, writer.sent++]]);
       });
