@@ -20,6 +20,8 @@ export function describeBriefly(): string {
     "ring",
     "keep-together",
     "home",
+    "merge",
+
     "healthcheck",
     "certificate",
     "torture",

@@ -1,4 +1,4 @@
-/** `dynomite home`: gives keys a home datacenter, moves or removes it, or lists the rules. */
+/** `dynomite home` and `dynomite merge`: set, change, remove or list the rules that say where keys are written. */
 import type { GenericSchema, InferOutput } from "valibot";
 import { CHANGE_MS } from "../../core/admin/homes.ts";
 import { homeChangeBody, homesBody } from "../../core/reports/admin_bodies.ts";
@@ -31,38 +31,46 @@ const changeFlags: readonly FlagRow[] = [
   { long: "force", doc: "leave out unreachable datacenters, and the writes that they haven't sent yet" },
 ];
 
-export const home: Command<Flags> = {
-  operandsWith: (given) =>
-    given.list ? [] : [...keyFlagsIn(given) > 0 ? [] : ["PREFIX"], ...given.undo ? [] : ["DATACENTER"]],
-  flags: [
-    ...changeFlags,
-    { long: "list", doc: "print the rules, and change none" },
-    { long: "json", doc: "print the result as JSON" },
-  ],
-  details: "The longest prefix wins, then the database, then --all. Clients can use the cluster meanwhile. If the " +
-    "command is interrupted, the move continues.",
-  timeoutMs: CHANGE_MS + 7_000,
-  async run(given, client) {
-    const print = (body: unknown, lines: readonly string[]) =>
-      console.log(given.json ? JSON.stringify(body) : lines.map(printable).join("\n"));
-    if (given.list) {
-      refuseFlags(given, changeFlags, "can't be used with --list");
-      const body = await ask(client, "/homes", homesBody);
-      print(body, body.rules.length === 0 ? ["no keys have a home"] : body.rules.map(({ text }) => text));
-    } else {
-      const body = await ask(client, `/homes/${given.undo ? "remove" : "set"}?${queryOf(given)}`, homeChangeBody);
-      print(body, body.lines);
-    }
-    return 0;
-  },
-};
+export const home: Command<Flags> = commandFor("set");
+export const merge: Command<Flags> = commandFor("merge");
+
+function commandFor(action: "set" | "merge"): Command<Flags> {
+  const namesHome = ({ undo }: Partial<Flags>) => action === "set" && !undo;
+  return {
+    operandsWith: (given) =>
+      given.list ? [] : [...keyFlagsIn(given) > 0 ? [] : ["PREFIX"], ...namesHome(given) ? ["DATACENTER"] : []],
+    flags: [
+      ...changeFlags,
+      { long: "list", doc: "print the rules, and change none" },
+      { long: "json", doc: "print the result as JSON" },
+    ],
+    details: "home and merge share their rules. The longest prefix wins, then the database, then --all. Clients can " +
+      "use the cluster meanwhile. If the command is interrupted, the change continues.",
+    timeoutMs: CHANGE_MS + 7_000,
+    async run(given, client) {
+      const print = (body: unknown, lines: readonly string[]) =>
+        console.log(given.json ? JSON.stringify(body) : lines.map(printable).join("\n"));
+      if (given.list) {
+        refuseFlags(given, changeFlags, "can't be used with --list");
+        const body = await ask(client, "/homes", homesBody);
+        print(body, body.rules.length === 0 ? ["no keys have a home"] : body.rules.map(({ text }) => text));
+      } else {
+        const query = queryOf(given);
+        if (namesHome(given)) query.set("datacenter", given.operands!.at(-1)!);
+        const body = await ask(client, `/homes/${given.undo ? "remove" : action}?${query}`, homeChangeBody);
+        print(body, body.lines);
+      }
+      return 0;
+    },
+  };
+}
 
 function keyFlagsIn({ prefix, db, all }: Partial<Flags>): number {
   return [prefix, db, all].filter((flag) => flag !== undefined).length;
 }
 
 function queryOf(given: Partial<Flags>): URLSearchParams {
-  const { operands = [], db, all, undo, force, prefix = operands[0]! } = given;
+  const { operands = [], db, all, force, prefix = operands[0]! } = given;
   if (keyFlagsIn(given) > 1) throw new FlagError("expected only one of --prefix, --db and --all");
   if (keyFlagsIn(given) === 0 && prefix.endsWith("*")) {
     const instead = /^\*+$/.test(prefix) ? "use --all" : "leave out the *";
@@ -72,7 +80,6 @@ function queryOf(given: Partial<Flags>): URLSearchParams {
   }
   return new URLSearchParams({
     ...all ? { all: "" } : db === undefined ? { prefix } : { db: String(db) },
-    ...!undo && { datacenter: operands.at(-1)! },
     ...force && { force: "true" },
   });
 }

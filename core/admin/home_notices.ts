@@ -1,6 +1,14 @@
 /** What `dynomite status` and the dashboard say about homes: the rules, the keys that fail, and those that need one. */
 import type { ContestedKeys, ExclusiveKind } from "../contracts/exclusive_uses.ts";
-import { describeKeys, homeCommand, type HomeKeys, type HomeRule, HomeTable } from "../contracts/homes.ts";
+import {
+  describeKeys,
+  homeCommand,
+  type HomeKeys,
+  type HomeRule,
+  HomeTable,
+  isDatacenter,
+  MERGED,
+} from "../contracts/homes.ts";
 import { amount, duration } from "../lib/amounts.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
 import { addressOf } from "../system/transport.ts";
@@ -17,7 +25,7 @@ export function noticesOfHomes(node: AdminNode): Notice[] {
   const problems = rules.flatMap((rule): Notice[] => {
     const { state, reason, remedy } = findProblem(rule, node) ?? {};
     return state
-      ? [{ about: "homes", name: rule.home, state, problem: true, text: `requests fail: ${reason}`, remedy }]
+      ? [{ about: "homes", name: rule.home || null, state, problem: true, text: `requests fail: ${reason}`, remedy }]
       : [];
   });
   const more = `the keys of ${amount(problems.length - SHOWN, "more rule")} fail; see dynomite home --list`;
@@ -30,10 +38,10 @@ export function noticesOfHomes(node: AdminNode): Notice[] {
       const keys = rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys)).join(", ");
       return {
         about: "keys",
-        name: home,
-        state: "home",
+        name: home || null,
+        state: home === MERGED ? "merged" : "home",
         problem: false,
-        text: `${home} is the home of ${keys}${rest}`,
+        text: `${home === MERGED ? "all datacenters merge" : `${home} is the home of`} ${keys}${rest}`,
       };
     }),
   ];
@@ -54,13 +62,14 @@ export function findProblem(rule: HomeRule, { logs, topology, homeMoves, clock }
     const [ms, awaited] = [clock.wall() - at, homeMoves.awaitedBy(rule)];
     if (ms < STUCK_MS) return undefined;
     // A move to a datacenter that is lost can't finish.
-    const target = home === null || home === own || logs.stateOf(home) === "up" ? home : own;
+    const target = !isDatacenter(home) || home === own || logs.stateOf(home) === "up" ? home : own;
     return problem(
       "stuck",
       `for ${duration(ms)}, ${describeRule(rule, awaited)}`,
       `The move ends when all datacenters answer. To leave out those that don't: ${homeCommand(keys, target)} --force`,
     );
   }
+  if (home === MERGED) return undefined;
   const what = `${home}, the home of ${describeKeys(keys)},`;
   if (!topology.datacenters.some(({ name, racks }) => name === home && racks.some(({ ring }) => ring.size > 0))) {
     return problem("absent", `${what} isn't in the cluster`, `To give them another: ${homeCommand(keys, own)}`);

@@ -5,6 +5,8 @@ import {
   type HomeKeys,
   type HomeOutcome,
   type HomeRule,
+  isDatacenter,
+  MERGED,
   printableStartOf,
   ruleNameOf,
   textOfPrefix,
@@ -24,7 +26,8 @@ export function showHomes({ node }: AdminCall): Response {
   const rules = inOrder(node.homes.rules).map((rule) => ({
     ...rule.keys.type === "prefix" && { prefix: textOfPrefix(rule.keys.prefix) },
     ...rule.keys.type === "database" && { db: rule.keys.database },
-    home: rule.home,
+    home: rule.home || null,
+    merged: rule.home === MERGED,
     moving: rule.isMoving,
     skipped: [...rule.skipped],
     time: rule.at,
@@ -40,18 +43,22 @@ export function inOrder(rules: readonly HomeRule[]): HomeRule[] {
 }
 
 export function describeRule({ keys, home, isMoving }: HomeRule, awaited: readonly string[] = []): string {
-  if (!isMoving) return `${home} is the home of ${describeKeys(keys)}`;
+  const what = describeKeys(keys);
+  if (!isMoving) return home === MERGED ? `all datacenters merge ${what}` : `${home} is the home of ${what}`;
+
   const wait = awaited.length > 0 ? `; the move waits for ${awaited.join(" and ")}` : "";
-  return `the home of ${describeKeys(keys)} is ${home === null ? "being removed" : `moving to ${home}`}${wait}`;
+  return `the home of ${what} is ${isDatacenter(home) ? `moving to ${home}` : "being removed"}${wait}`;
 }
 
 export async function changeHome({ node, args: [action], query, client }: AdminCall): Promise<Response> {
-  if (action !== "set" && action !== "remove") return badValue("action", action!, "set or remove");
-  const [keys, home] = [keysIn(query, node), query.get("datacenter")];
+  if (!["set", "merge", "remove"].includes(action!)) return badValue("action", action!, "set, merge or remove");
+  const [keys, datacenter] = [keysIn(query, node), query.get("datacenter")];
   if (keys instanceof Response) return keys;
-  if ((action === "set") === (home === null)) {
-    return text(`expected ${home === null ? "" : "no "}&datacenter=NAME\n`, 400);
+  if (action === "set" ? !datacenter : datacenter !== null) {
+    return text(`expected ${action === "set" ? "" : "no "}&datacenter=NAME\n`, 400);
   }
+  const home = action === "merge" ? MERGED : datacenter;
+
   const isForced = query.get("force") ?? "false";
   if (!["", "true", "false"].includes(isForced)) return badValue("force", isForced, "true or false");
   const change = { keys, home, isForced: isForced !== "false" };
@@ -61,14 +68,15 @@ export async function changeHome({ node, args: [action], query, client }: AdminC
   const outcome = await Promise.race([node.homeMoves.change(change, client ?? "the stats port"), overdue.promise])
     .finally(cancel);
   if ("failure" in outcome) return text(`${outcome.failure}\n`, 409);
-  const { former = null, skipped } = outcome;
+  const [former, { skipped }] = [isDatacenter(outcome.former) ? outcome.former : null, outcome];
+
   // Only the former home has taken writes, unless it got the keys by force itself.
   const missing = skipped.filter((name) => former === null || name === former || before?.skipped.includes(name))
     .map((datacenter) => ({
       datacenter,
       last_contact_ms: node.datacenters.links.find((link) => link.datacenter === datacenter)?.silentMs || null,
     }));
-  const result = { home, former, skipped: [...skipped], missing };
+  const result = { home: datacenter, former, skipped: [...skipped], missing };
   return json({ ...result, lines: describeChange(change, result) } satisfies HomeChangeBody);
 }
 
@@ -95,6 +103,8 @@ function describeChange(
   const what = describeKeys(keys);
   const done = home === null
     ? `removed the rule for ${what}`
+    : home === MERGED
+    ? `all datacenters now read, write and merge ${what}`
     : former === null || former === home
     ? `${home} is ${former === null ? "now" : "already"} the home of ${what}`
     : `moved the home of ${what} from ${former} to ${home}`;

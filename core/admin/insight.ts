@@ -5,6 +5,7 @@ import { noticesOfClocks } from "../reports/clocks.ts";
 import type { Extent } from "../reports/insight.ts";
 import { slowEntryJson } from "../stats/slow_log.ts";
 import { describeTopology, ringOf } from "./cluster.ts";
+import { isDatacenter } from "../contracts/homes.ts";
 import { noticesOfHomes } from "./home_notices.ts";
 import { json } from "./responses.ts";
 import { findCapacity } from "./ring.ts";
@@ -12,7 +13,7 @@ import type { AdminCall } from "./router.ts";
 import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
-  const homes = new Set(node.homes.rules.flatMap(({ home }) => home ?? []));
+  const homes = new Set(node.homes.rules.map(({ home }) => home).filter(isDatacenter));
   const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node), ...noticesOfClocks(node.time.status)];
   return {
     protocol: node.parts.protocol.name,

@@ -171,15 +171,15 @@ export const routes: readonly Route[] = [
   },
   {
     path: "/homes",
-    doc: "The rules that give keys a home; see `dynomite home`.",
+    doc: "The rules that give keys a home, or merge them; see `dynomite home`.",
     handle: showHomes,
   },
   {
-    path: "/homes/<set|remove>",
+    path: "/homes/<set|merge|remove>",
     changes: true,
     answerMs: CHANGE_MS,
-    doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, or removes their " +
-      "rule, and waits for the move. `&force` leaves out unreachable datacenters.",
+    doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, merges them, or " +
+      "removes their rule, and waits for the move. `&force` leaves out unreachable datacenters.",
     handle: changeHome,
   },
   {

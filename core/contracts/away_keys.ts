@@ -3,7 +3,7 @@ import { LOCKS_DATABASE } from "../effects/locks.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
-import { describeKeys, type HomeRule, type HomeTable } from "./homes.ts";
+import { describeKeys, type HomeRule, type HomeTable, restricts } from "./homes.ts";
 
 /** An error names at most this much of a key. */
 const NAMED_BYTES_MAX = 256;
@@ -30,7 +30,7 @@ class AwayKeysOf implements AwayKeys {
   }
 
   readonly #isAway = (rule: HomeRule | undefined): rule is HomeRule =>
-    rule !== undefined && (rule.isMoving || rule.home !== this.#datacenter);
+    rule !== undefined && restricts(rule) && (rule.isMoving || rule.home !== this.#datacenter);
 
   get isEmpty(): boolean {
     return !this.#table.rules.some(this.#isAway);

@@ -1,6 +1,7 @@
 /**
  * The rules that give keys a *home*: the one datacenter whose primaries run their requests (docs/internals/homes.md).
- * They are definitions in the cluster's state.
+ * The same table has the rules that let all datacenters write keys, and merge them. Rules are definitions in the
+ * cluster's state.
  */
 import { array, boolean, nullable, parse, string, tuple } from "valibot";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
@@ -14,6 +15,9 @@ export const HOME = "home";
  */
 export const KEPT_HOMES = "kept homes";
 
+/** The `home` of a rule whose keys are merged. No datacenter has this name. */
+export const MERGED = "";
+
 /** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
 export type HomeKeys =
   | { readonly type: "prefix"; readonly prefix: string }
@@ -22,7 +26,7 @@ export type HomeKeys =
 
 export interface HomeRule {
   readonly keys: HomeKeys;
-  /** The datacenter. Null once the rule is removed, and while it is being removed. */
+  /** The datacenter, or `MERGED`. Null once the rule is removed, and while it is being removed. */
   readonly home: string | null;
   /** True until `home` has the writes of all datacenters. Meanwhile, none runs requests for the keys. */
   readonly isMoving: boolean;
@@ -68,14 +72,21 @@ export function ruleOf({ name, value, at }: Definition): HomeRule {
 export function isRemoved({ home, isMoving }: HomeRule): boolean {
   return home === null && !isMoving;
 }
+/** True if the rule keeps some datacenter from running requests for its keys. */
+export function restricts({ home, isMoving }: HomeRule): boolean {
+  return isMoving || isDatacenter(home);
+}
+export function isDatacenter(home: HomeRule["home"] | undefined): home is string {
+  return typeof home === "string" && home !== MERGED;
+}
 /** True for a rule, and for the record of the kept ones. */
 export function concernsHomes({ kind }: Definition): boolean {
   return kind === HOME || kind === KEPT_HOMES;
 }
 
-/** True if any of the rules among these definitions applies to keys. */
+/** True if any of the rules among these definitions gives keys a home. */
 export function hasHomes(definitions: readonly Definition[] = []): boolean {
-  return definitions.filter(({ kind }) => kind === HOME).map(ruleOf).some((rule) => !isRemoved(rule));
+  return definitions.filter(({ kind }) => kind === HOME).map(ruleOf).some(restricts);
 }
 
 /** A prefix as operators read and type it: in UTF-8. */
@@ -91,9 +102,10 @@ export function describeKeys(keys: HomeKeys): string {
   if (keys.type === "prefix") return `the keys that begin with ${JSON.stringify(textOfPrefix(keys.prefix))}`;
   return keys.type === "all" ? "all keys" : `database ${keys.database}`;
 }
-/** The command that gives the keys a home, for a shell. With null, it removes their rule. */
-export function homeCommand(keys: HomeKeys, datacenter: string | null): string {
-  return `dynomite home ${argumentOf(keys)} ${datacenter === null ? "--undo" : shellWord(datacenter)}`;
+/** The command that gives the keys this `HomeRule.home`, for a shell. */
+export function homeCommand(keys: HomeKeys, home: string | null): string {
+  if (home === MERGED) return `dynomite merge ${argumentOf(keys)}`;
+  return `dynomite home ${argumentOf(keys)} ${home === null ? "--undo" : shellWord(home)}`;
 }
 function argumentOf(keys: HomeKeys): string {
   if (keys.type !== "prefix") return keys.type === "all" ? "--all" : `--db ${keys.database}`;
@@ -106,25 +118,32 @@ function shellWord(text: string): string {
 
 interface PrefixRule {
   readonly prefix: Uint8Array;
-  readonly rule: HomeRule;
+  readonly rule: HomeRule | undefined;
 }
 
-/** Finds the rule of a key: that of its longest prefix, of its database, or of all keys. */
+/**
+ * Finds the rule of a key: that of its longest prefix, of its database, or of all keys. A key that is merged has no
+ * home, so it is like one without a rule.
+ */
 export class HomeTable {
   /** Without the rules that have been removed. */
   readonly rules: readonly HomeRule[];
+  /** False if all datacenters run the requests for all keys. */
+  readonly hasHomes: boolean;
   /** By their first byte, longest first. */
   readonly #prefixes = new Array<readonly PrefixRule[] | undefined>(256).fill(undefined);
-  readonly #databases = new Map<number, HomeRule>();
+  readonly #databases = new Map<number, HomeRule | undefined>();
   readonly #all: HomeRule | undefined;
 
   constructor(rules: readonly HomeRule[]) {
     this.rules = rules.filter((rule) => !isRemoved(rule));
-    this.#all = this.rules.find(({ keys }) => keys.type === "all");
+    this.hasHomes = rules.some(restricts);
+    this.#all = rules.filter(restricts).find(({ keys }) => keys.type === "all");
     const prefixes: PrefixRule[] = [];
-    for (const rule of this.rules) {
-      if (rule.keys.type === "database") this.#databases.set(rule.keys.database, rule);
-      else if (rule.keys.type === "prefix") prefixes.push({ prefix: encodeLatin1(rule.keys.prefix), rule });
+    for (const stored of this.rules) {
+      const [{ keys }, rule] = [stored, restricts(stored) ? stored : undefined];
+      if (keys.type === "database") this.#databases.set(keys.database, rule);
+      else if (keys.type === "prefix") prefixes.push({ prefix: encodeLatin1(keys.prefix), rule });
     }
     prefixes.sort((a, b) => b.prefix.length - a.prefix.length);
     for (const [first, some] of Map.groupBy(prefixes, ({ prefix }) => prefix[0]!)) this.#prefixes[first] = some;
@@ -149,12 +168,14 @@ export class HomeTable {
   }
   /** The rule of the database's keys that have none of the prefixes. */
   ofDatabase(database: number): HomeRule | undefined {
-    return (this.#databases.size > 0 ? this.#databases.get(database) : undefined) ?? this.#all;
+    return this.#databases.size > 0 && this.#databases.has(database) ? this.#databases.get(database) : this.#all;
   }
   /** The rules that can apply to a key of these databases, or of any. */
   within(databases: readonly number[] | "all"): readonly HomeRule[] {
-    if (databases === "all") return this.rules;
+    const rules = this.rules.filter(restricts);
+    if (databases === "all") return rules;
+
     const own = databases.flatMap((database) => this.ofDatabase(database) ?? []);
-    return [...this.rules.filter(({ keys }) => keys.type === "prefix"), ...own];
+    return [...rules.filter(({ keys }) => keys.type === "prefix"), ...own];
   }
 }

@@ -216,8 +216,10 @@ export const homesBody = looseObject({
   rules: array(looseObject({
     prefix: optional(string()),
     db: optional(number()),
-    /** Null while the rule is being removed. */
+    /** Null if the keys are merged, and while the rule is being removed. */
     home: nullable(string()),
+    merged: optional(boolean()),
+
     moving: boolean(),
     /** The datacenters that a forced change has left out. */
     skipped: array(string()),
@@ -226,10 +228,10 @@ export const homesBody = looseObject({
     text: string(),
   })),
 });
-/** The body of `/homes/<set|remove>`. */
+/** The body of `/homes/<set|merge|remove>`. */
 export const homeChangeBody = looseObject({
   home: nullable(string()),
-  /** Null if the keys had no rule, or were moving. */
+  /** Null if the rule named no datacenter, or was moving. */
   former: nullable(string()),
   /** The datacenters that were left out, and those of them whose last writes may be missing. */
   skipped: array(string()),

@@ -79,6 +79,12 @@ export const commands = [
     doc: "run all requests for some keys in one datacenter, which makes their locks and queues exact everywhere",
   },
   {
+    name: "merge",
+    usage: "PREFIX|--db=N|--all [host:port] [--undo] [--force]",
+    doc: "read and write some keys in every datacenter, also during a cut, and merge their changes",
+  },
+
+  {
     name: "healthcheck",
     usage: "[host:port] [--live | --safe-to-stop] [--wait=seconds]",
     doc: "exit with 0 if the node is ready for clients, otherwise with 1 and the reason",

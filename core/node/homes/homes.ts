@@ -74,7 +74,7 @@ export class Homes {
     this.#rules = new Map(definitions.map((definition) => [definition.name, ruleOf(definition)]));
     const table = new HomeTable(this.rules);
     const parts = { protocol, datacenter: () => logs.routing.datacenter, onLateWrite: this.#onLateWrite };
-    logs.useHomes(table.rules.length === 0 ? undefined : new HomeChecks(table, parts), text);
+    logs.useHomes(!table.hasHomes ? undefined : new HomeChecks(table, parts), text);
     this.#route();
   }
 
@@ -122,7 +122,7 @@ export class Homes {
     }
     const former = this.table;
     const table = this.table = new HomeTable([...rules.values()]);
-    const routes = coordinator.homes = table.rules.length === 0 ? undefined : new HomeRoutes(table, {
+    const routes = coordinator.homes = !table.hasHomes ? undefined : new HomeRoutes(table, {
       protocol,
       datacenter: () => logs.routing.datacenter,
       stateOf: (datacenter) => logs.stateOf(datacenter),

@@ -107,3 +107,51 @@ for (const change of ["q us", "q --undo"]) {
     assertEquals(await call(us, "INCR q"), "1");
   });
 }
+
+testInRegions("dynomite merge makes exceptions to a home, in the same table", small, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+  const run = (line: string) => paste(us, `dynomite ${line}`);
+  const isLocal = async (...commands: string[]) => (await world.timed(() => call(us, ...commands)))[1] < 0.9;
+  const sessions = 'the keys that begin with "session:"';
+  const steps = [
+    ["home --all eu", "eu is now the home of all keys"],
+    ["merge session:", `all datacenters now read, write and merge ${sessions}`],
+    ["merge --db 1", "all datacenters now read, write and merge database 1"],
+    ["home session:lock: eu", 'eu is now the home of the keys that begin with "session:lock:"'],
+    ["merge", "error: expected PREFIX"],
+    ["merge other: --undo", 'error: there is no rule for the keys that begin with "other:"'],
+  ] as const;
+  for (const [line, output] of steps) assertEquals(await run(line), output, line);
+  assertMatch(
+    await run("merge --list"),
+    /^all datacenters merge the keys .*\neu .*\nall .* database 1\neu .* all keys$/,
+  );
+  const [first] = JSON.parse(await run("home --list --json")).rules;
+  assertEquals([first.prefix, first.home, first.merged], ["session:", null, true]);
+  const reads = [["GET session:1"], ["SELECT 1", "GET a"], ["GET a"], ["SELECT 1", "GET session:lock:1"]];
+  assertEquals(await Promise.all(reads.map((commands) => isLocal(...commands))), [true, true, false, false]);
+
+  world.cut("eu");
+  await world.sleep(10_000);
+  const script = ["EVAL", "return redis.call('INCR', ARGV[1])", "1", "session:1", "session:n"];
+  assertEquals([await call(eu, "INCR session:n"), await call(us, script)], ["1", "1"]);
+  assertMatch(await call(us, "INCR n"), /the home of all keys, is unreachable/);
+  world.cut();
+  await world.sleep(15_000);
+  assertEquals([await call(eu, "GET session:n"), await call(us, "GET session:n")], ["2", "2"]);
+
+  assertEquals(await run("merge session: --undo"), `removed the rule for ${sessions}`);
+  assertEquals(await isLocal("GET session:1"), false);
+  await run("home session:lock: --undo");
+  await run("merge --all");
+  assertEquals([await isLocal("GET a"), us.node!.coordinator.homes], [true, undefined]);
+  assertEquals((await us.status())[0], { level: "healthy", text: "all datacenters merge database 1, all keys" });
+});
+
+testInRegions("a lone node keeps a rule that merges keys", { ...small, nodes: { eu: 1 } }, async (world) => {
+  const eu = world.in("eu")[0]!;
+  assertEquals(await paste(eu, "dynomite merge --all"), "all datacenters now read, write and merge all keys");
+  const us = await world.add("us");
+  await world.settle();
+  assertEquals(await paste(us, "dynomite merge --list"), "all datacenters merge all keys");
+});

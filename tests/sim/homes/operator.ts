@@ -1,5 +1,5 @@
 /** Runs an operator's commands as a shell would. */
-import { home } from "../../../conf/cli/home.ts";
+import { home, merge } from "../../../conf/cli/home.ts";
 import { removeCommand } from "../../../conf/cli/ring/node_commands.ts";
 import { ring } from "../../../conf/cli/ring/command.ts";
 import { AdminError } from "../../../conf/cli/shared/admin_client.ts";
@@ -9,7 +9,7 @@ import { FlagError } from "../../../conf/cli/shared/getopt.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
 
-const commands: Readonly<Record<string, Command>> = { home, remove: removeCommand, ring };
+const commands: Readonly<Record<string, Command>> = { home, merge, remove: removeCommand, ring };
 
 /** Runs the `dynomite` command at the end of `text`. Returns its output, and its error after `error: `. */
 export async function paste(machine: Machine, text: string): Promise<string> {

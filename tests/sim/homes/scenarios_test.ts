@@ -1,5 +1,6 @@
 /** Keys with a home behave as in one Redis, wherever their clients are. */
 import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
+import { MERGED } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { call, callAll, type Regions, ROUND_TRIP_MS, testInRegions, textOf } from "./regions.ts";
 
@@ -90,6 +91,17 @@ for (const [layout, nodes] of Object.entries(layouts)) {
       await assertEverywhere(world, "GET n", String(moved.count));
     },
   );
+
+  testInRegions(`keys lose no write when they begin or cease to be merged (${layout})`, { nodes }, async (world) => {
+    const eu = world.in("eu")[0]!;
+    await world.mustHome(eu, "all", "eu");
+    const stop = count(world, "n", world.in("us"));
+    for (const home of [MERGED, null, MERGED, "eu", MERGED]) {
+      await world.sleep(500);
+      await world.mustHome(eu, "prefix n", home);
+    }
+    await assertEverywhere(world, "GET n", String((await stop()).count));
+  });
 
   testInRegions(`blocked clients follow a move, and watches abort (${layout})`, { nodes }, async (world) => {
     const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
