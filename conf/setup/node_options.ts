@@ -97,7 +97,7 @@ export function nodeOptions(
     logs: {
       areOffered: conf.replication !== "leaderless",
       areRequested: conf.replication === "ordered",
-      mayBeLeaderless: conf.host === undefined,
+      mayBeLeaderless: conf.host === undefined && conf.adoptData.length === 0,
       primaryTimeoutMs: conf.primaryTimeoutMs,
       copyRate: conf.copyRate,
       backlogMemoryBytes: conf.backlogMemoryBytes,

@@ -20,7 +20,7 @@ export interface KindOptions {
   readonly isOrdered: boolean;
   /** True with `replication: ordered`. */
   readonly isRequested: boolean;
-  /** False with `host`, whose founders merge any keys that they bring. */
+  /** False with `host` or `adopt_data`, whose founders merge any keys that they bring. */
   readonly mayBeLeaderless: boolean;
 }
 
