@@ -90,7 +90,7 @@ testWith(["setpriv"], "a node that can't write to its folder names the ways out"
   assertMatch(stderr, WAYS_OUT);
 });
 
-Deno.test("-t, commands and nodes with --servers embedded create no file", async () => {
+Deno.test("-t, commands and nodes with --servers embedded create no data file", async () => {
   await using node = new Machine();
   for (const line of ["-t", "-t --host a.example"]) await node.succeed(line);
   for (const flags of [aloneFlags(node), memberFlags(node)]) {
@@ -100,7 +100,7 @@ Deno.test("-t, commands and nodes with --servers embedded create no file", async
     await node.stop();
   }
   assertStringIncludes(node.output, "run there: dynomite --host HOST --servers embedded --join");
-  assertEquals(filesOf(node), []);
+  assertMatch(filesOf(node).join(), /^dynomite-\d+\.secret$/);
 });
 
 Deno.test("startNode() and defaultConf() create no file unless they name one", async () => {

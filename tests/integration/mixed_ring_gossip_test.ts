@@ -40,7 +40,7 @@ testWithOriginal(redis, "mixed ring: Deno nodes gossip with each other, but not 
 
 testWithOriginal(redis, "mixed ring: gossip of C nodes doesn't affect Deno nodes", async () => {
   const locations = [deno("dc1", "rack1", 0), deno("dc1", "rack1", HALF), c("dc1", "rack2"), c("dc1", "rack3")];
-  await using ring = await startMixedRing(locations, { gossip: ["C", "Deno"] });
+  await using ring = await startMixedRing(locations, { gossip: ["C", "Deno"], level: "dc_one" });
   using client = await RespClient.connect(ring.nodes[0]!.port);
   const keys = Array.from({ length: 200 }, (_, i) => `k${i}`);
   await until("the Deno nodes are connected", async () => {

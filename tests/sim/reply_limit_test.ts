@@ -156,6 +156,8 @@ for (const fault of ["its link to the primary is cut", "the primary crashes"]) {
   Deno.test(`kept replies: if ${fault}, a client's writes run once, and it loses nothing that they removed`, async () => {
     // The log has 4 MB, and keeps the first megabyte of other large replies.
     await using cluster = await start(1, {}, { heapLimitBytes: 32 * 2 ** 20, delayMs: 2 });
+    // The members' ids are agreed after the start, which begins a new log.
+    await cluster.clock.run(2_000);
     for (const key of ["k", "a", "b"]) await cluster.call(0, "SET", key, VALUE);
     await cluster.call(0, "RPUSH", "jobs", VALUE);
     const primary = cluster.nodes.findIndex(({ running }) => running.node.logs.report()!.replicaSetsLed > 0);

@@ -13,7 +13,11 @@ async function overtakes(
   strictOrder: boolean,
   pipeline: (slow: string, own: string) => Args[],
 ): Promise<boolean> {
-  await using cluster = await SimCluster.start(racks(rackCount, 2), { conf: { ...quorum, strictOrder } });
+  // A pipeline that arrives in parts can be ordered by chance.
+  await using cluster = await SimCluster.start(racks(rackCount, 2), {
+    conf: { ...quorum, strictOrder },
+    splitsOnceIn: 0,
+  });
   await cluster.ready();
   const { a, b } = keysOf(cluster);
   const [own, slow] = cluster.ownerOf(a) === 0 ? [a, b] : [b, a];

@@ -88,6 +88,8 @@ export function startMixedRing(
         ...{ secure_server_option: security, pem_key_file: `${ring.folder}/key.pem` },
         ...level !== undefined && { read_consistency: level, write_consistency: level },
         ...{ enable_gossip: gossip.includes(kind), gos_interval: 1000 },
+        // Empty nodes would otherwise wait for C nodes that never answer.
+        ...kind === "Deno" && gossip.includes("C") && { replication: "leaderless" },
         ...seeds.length > 0 && { dyn_seeds: seeds.join("") },
       });
     }
