@@ -117,7 +117,6 @@ Deno.test("one follower gets a lone client's large entries in batches, and small
     conf: { writeConsistency: Consistency.Quorum },
   });
   await cluster.ready();
-  // The members' ids are agreed after the start, which begins a new log.
   await cluster.clock.run(2_000);
   const client = await cluster.connect(0);
   const differ = async () => new Set(await cluster.engines("STRLEN", "key")).size > 1;

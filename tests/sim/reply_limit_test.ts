@@ -156,7 +156,7 @@ for (const fault of ["its link to the primary is cut", "the primary crashes"]) {
   Deno.test(`kept replies: if ${fault}, a client's writes run once, and it loses nothing that they removed`, async () => {
     // The log has 4 MB, and keeps the first megabyte of other large replies.
     await using cluster = await start(1, {}, { heapLimitBytes: 32 * 2 ** 20, delayMs: 2 });
-    // The members' ids are agreed after the start, which begins a new log.
+    // No reply is dropped until the cluster version has risen.
     await cluster.clock.run(2_000);
     for (const key of ["k", "a", "b"]) await cluster.call(0, "SET", key, VALUE);
     await cluster.call(0, "RPUSH", "jobs", VALUE);
