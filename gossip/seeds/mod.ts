@@ -1,4 +1,5 @@
 /** Seeds providers by their names in the configuration. */
+import { isIP } from "node:net";
 import type { NodeDescription } from "../../core/ring/topology.ts";
 import type { Transport } from "../../core/system/transport.ts";
 import { denoResolver, DnsProvider, readDnsSettings } from "./dns_provider.ts";
@@ -51,6 +52,17 @@ export function openSeeds(
   if (provider === undefined) return undefined;
   const local = { self, isOwn, dynSeeds };
   return new SeedsPoller({ provider, local, intervalMs, timeoutMs: TIMEOUT_MS }, parts);
+}
+
+/**
+ * True if the provider names each peer's rack after its address, while this node's rack has another name. No two nodes
+ * then have the same ring, so they can't share replication logs.
+ */
+export function misnamesRacks(
+  { provider, hasGossip, self }: Pick<SeedsSettings, "provider" | "hasGossip" | "self">,
+): boolean {
+  return provider === "dns_provider" && !hasGossip && readDnsSettings(readEnvironment).type !== "TXT" &&
+    isIP(self.rack.replaceAll("-", ":")) === 0;
 }
 
 function openProvider(settings: SeedsSettings, isOwn: IsOwnAddress): SeedsProvider | undefined {
