@@ -15,6 +15,8 @@ async function start({ racks: count, level }: Layout, conf: Partial<Conf> = {}):
   const levels = { readConsistency: level, writeConsistency: level };
   const cluster = await SimCluster.start(racks(count), { hasDisks: true, delayMs: 1, conf: { ...levels, ...conf } });
   await cluster.ready();
+  // A request at another node would make that the first primary, and cause a handover.
+  if (count > 1) await cluster.clock.run(3000);
   await cluster.call(0, "SET", "cold", "old");
   await cluster.call(0, "SET", "hot", "old");
   await cluster.call(0, "RPUSH", "list", "a");

@@ -7,7 +7,7 @@ const SERVER_MS = 10;
 
 Deno.test("local clients don't wait behind a growing queue of another datacenter's writes", async () => {
   await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], { hasRedis: true, delayMs: 1 });
-  await cluster.clock.run(3000);
+  await cluster.clock.run(5000);
   cluster.servers[0]!.delayMs = SERVER_MS;
   const [local, remote] = [await cluster.connect(0), await cluster.connect(1)];
   let count = 0;
