@@ -268,7 +268,9 @@ Deno.test("new primaries settle a key whose sums differ, if their predecessors f
   assertEquals(await cluster.engines("TYPE", "k"), ["string", "string", "string", "set", "set", "set"]);
   for (const primary of [0, 3]) await cluster.crash(primary);
   await cluster.clock.run(8000);
-  for (const node of [1, 2, 4, 5]) assertEquals(await cluster.engine(node, "GET", "k"), "1");
+  // Both were written at the same moment, so either may win.
+  const [read, value] = await cluster.engine(1, "TYPE", "k") === "set" ? ["SMEMBERS", "[a]"] : ["GET", "1"];
+  for (const node of [1, 2, 4, 5]) assertEquals(await cluster.engine(node, read, "k"), value);
 });
 
 const MEMCACHED_COMMANDS = [
