@@ -13,7 +13,7 @@ import { Failure, FailureKind, Reply } from "../../pipeline/reply.ts";
 import type { ReplyQueue } from "../../frontend/reply_queue.ts";
 import { Access, type Request, Routing } from "../../pipeline/request.ts";
 import { LOCKED_ACTION } from "../../replication/requests/request_failures.ts";
-import { within } from "../../system/clock.ts";
+import { sleep, within } from "../../system/clock.ts";
 import { Plan, type Planner } from "../planner.ts";
 import type { Ranges, SpanParts } from "../spanning/ranges.ts";
 import { pass, runAttempts } from "../spanning/spanning_request.ts";
@@ -21,6 +21,8 @@ import { untilReady, untilResumed } from "../spanning/until_ready.ts";
 
 /** The size of the commands that share a transaction. A larger command gets its own. */
 const GROUP_BYTES_MAX = 64 * 1024;
+/** The same for pipelines, which have many more bytes for each client. */
+const PIPELINE_BYTES_MAX = 192 * 1024;
 /** A transaction that takes this long may be waiting for a lock, so the next one starts beside it. */
 const PATIENCE_MS = 50;
 
@@ -114,10 +116,24 @@ export class GroupCommit {
     const waiting = this.#waiting.get(kind);
     assert(waiting !== undefined, "each kind of batch has one loop that runs it");
     while (waiting.length > 0) {
-      const running = groupsOf(waiting.splice(0)).map((group) => this.#run(group, level));
-      await within(Promise.all(running), PATIENCE_MS, this.#span.clock);
+      const batches = waiting.splice(0);
+      const arePipelines = batches[0]!.onRefused !== undefined;
+      const groups = groupsOf(batches, arePipelines ? PIPELINE_BYTES_MAX : GROUP_BYTES_MAX);
+      await within(Promise.all(groups.map((group) => this.#run(group, level))), PATIENCE_MS, this.#span.clock);
+      const clientCount = waiting.length + batches.length;
+      if (arePipelines && clientCount > 1) await this.#gather(waiting, clientCount);
     }
     this.#waiting.delete(kind);
+  }
+  /**
+   * Waits for the next pipelines of the clients that were just answered, as long as they keep arriving. Otherwise busy
+   * clients would fall into two groups that take turns, and pay for twice as many transactions.
+   */
+  async #gather(waiting: readonly Batch[], clientCount: number): Promise<void> {
+    for (let seen = -1; waiting.length > seen && waiting.length < clientCount;) {
+      seen = waiting.length;
+      await sleep(1, this.#span.clock);
+    }
   }
 
   async #run(group: readonly Batch[], level: Consistency): Promise<void> {
@@ -174,13 +190,13 @@ export class GroupCommit {
 function bytesOf(requests: readonly NumberedRequest[]): number {
   return requests.reduce((sum, { request }) => sum + request.end, 0);
 }
-function groupsOf(batches: readonly Batch[]): Batch[][] {
+function groupsOf(batches: readonly Batch[], bytesMax: number): Batch[][] {
   const groups: Batch[][] = [];
   let room = 0;
   for (const batch of batches) {
     if (batch.bytes > room) {
       groups.push([]);
-      room = GROUP_BYTES_MAX;
+      room = bytesMax;
     }
     groups.at(-1)!.push(batch);
     room -= batch.bytes;

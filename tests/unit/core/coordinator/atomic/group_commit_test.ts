@@ -27,7 +27,12 @@ function setUp() {
     request.bytes.fill(0);
     return client;
   };
-  return { node, router: node.router, begin };
+  const pipeline = (...lines: string[]) => {
+    const { replies } = node.connect();
+    const requests = lines.map((line) => ({ request: requestOf(line), number: replies.push() }));
+    commit.addPipeline({ replies, requests, onRefused() {} }, new Set([0, 1]), Consistency.Quorum);
+  };
+  return { node, router: node.router, begin, pipeline };
 }
 /** Adds the next request of a pipeline, as the coordinator does. Returns false if it has to wait. */
 function follow({ replies, replies: { order } }: TestClient, line: string): boolean {
@@ -85,6 +90,22 @@ Deno.test("GroupCommit gathers commands while a transaction runs, for at most 50
   await settled();
   assertEquals(router.transactions, ["a1 b1", "a2 a3 b2 b3"]);
   assertEquals(clients.map((client) => client.take()), [":2", ":2", ":2"]);
+});
+
+Deno.test("GroupCommit waits for the next pipelines of busy clients, but only while they arrive", async () => {
+  const { node: { clock }, router, pipeline } = setUp();
+  const resume = router.delay();
+  pipeline("DEL a1", "DEL b1");
+  await settled();
+  pipeline("DEL a2", "DEL b2");
+  resume();
+  await settled();
+  pipeline("DEL a3", "DEL b3");
+  await clock.run(1);
+  assertEquals(router.transactions, ["a1 b1", "a2 a3 b2 b3"]);
+  pipeline("DEL a4", "DEL b4");
+  await clock.run(2);
+  assertEquals(router.transactions.slice(2), ["a4 b4"]);
 });
 
 Deno.test("GroupCommit doesn't make a large command wait for a running transaction", async () => {
