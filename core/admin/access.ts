@@ -87,7 +87,7 @@ export function refusalOf(
       "a page of another website can't change this node; set admin_token for tools that run in a browser",
     );
   }
-    // A restricted user may do whatever an anonymous caller may.
+  // A restricted user may do whatever an anonymous caller may.
   if (access === "page" || guard.isAdministrator(user, password) || guard.isAdministrator("", "")) return undefined;
 
   if (secrets.some((secret) => isPassword(proofOf(secret), password))) return undefined;
