@@ -175,11 +175,20 @@ export const routes: readonly Route[] = [
     handle: showHomes,
   },
   {
-    path: "/homes/<set|merge|remove>",
+    path: "/homes/merge",
     changes: true,
     answerMs: CHANGE_MS,
-    doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, merges them, or " +
-      "removes their rule, and waits for the move. `&force` leaves out unreachable datacenters.",
+    doc:
+      "Lets all datacenters write and merge the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all`; see `dynomite merge`.",
+    handle: (call) => changeHome({ ...call, args: ["merge"] }),
+  },
+  {
+    path: "/homes/<set|remove>",
+
+    changes: true,
+    answerMs: CHANGE_MS,
+    doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, or removes their " +
+      "rule, and waits for the move. `&force` leaves out unreachable datacenters.",
     handle: changeHome,
   },
   {

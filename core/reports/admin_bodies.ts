@@ -228,7 +228,7 @@ export const homesBody = looseObject({
     text: string(),
   })),
 });
-/** The body of `/homes/<set|merge|remove>`. */
+/** The body of `/homes/<set|remove>` and `/homes/merge`. */
 export const homeChangeBody = looseObject({
   home: nullable(string()),
   /** Null if the rule named no datacenter, or was moving. */
