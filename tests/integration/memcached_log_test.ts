@@ -76,7 +76,7 @@ testWith(["memcached"], "cas has one winner, and copies heal, also where Memcach
   const keys = [...Array.from({ length: 3000 }, (_, i) => `key${i}`), ...KEYS];
   const store = (key: string) => `ms ${btoa(key)} 1 b F7 T1000\r\nx\r\n`;
   for (const [i, [server]] of servers.entries()) {
-    await call(server!.port, keys.filter((_, key) => key % 3 === i).map(store).join(""));
+    await call(server!.port, keys.filter((_, key) => key % 3 !== i).map(store).join(""));
   }
   const nodes = await start(stack, servers);
   await untilEqual(servers, keys, "the start");
