@@ -5,7 +5,7 @@ import { bugs } from "./bugs.ts";
 import { generate } from "./plan.ts";
 import { simulate } from "./simulate.ts";
 
-const SEEDS = 30;
+const SEEDS = 60;
 
 for (const bug of bugs) {
   Deno.test(`${bug.check} is found if ${bug.description}`, async () => {
