@@ -143,6 +143,9 @@ const STATELESS: ReadonlySet<(Message | NodeMessage)["type"]> = new Set(
   ] as const,
 );
 
+/** A process that has been silent for this long no longer keeps another from connecting in its place. */
+const ENDED_MS = 10_000;
+
 /** Why an inbound connection is refused. */
 export class HandshakeRefusal {
   constructor(readonly reason: string) {}
@@ -430,7 +433,9 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (verdict instanceof HandshakeRefusal) return verdict;
     const peer = this.#peers[number]!;
     const last = peer.handshake;
-    if (verdict === undefined && last !== undefined && isLater(last, handshake)) {
+    // A process that had started on a fast clock seems later than its successor, and its connection can outlive it.
+    const hasEnded = last?.startedAt !== handshake.startedAt && this.#parts.clock.now() - peer.heardAt > ENDED_MS;
+    if (verdict === undefined && last !== undefined && !hasEnded && isLater(last, handshake)) {
       return new HandshakeRefusal("the same node has a later connection");
     }
     peer.handshake = peer.lastHandshake = handshake;

@@ -108,6 +108,15 @@ Deno.test("LogLinks sends after the logs have prepared their messages and the da
   assertEquals([link.sent.length, link.resets.length], [1, 1]);
 });
 
+Deno.test("LogLinks accepts a process with an earlier start once the later one is silent", async () => {
+  const { links, clock } = createNode("b");
+  const [fast, corrected] = [2, 1].map((startedAt) => handshakeOf(createNode("a", startedAt).links));
+  assertEquals(receive(links.openInput(), fast!), undefined);
+  assertEquals(receive(links.openInput(), corrected!), "the same node has a later connection");
+  await clock.run(10_001);
+  assertEquals([receive(links.openInput(), corrected!), links.handshakeOf(0)?.startedAt], [undefined, 1]);
+});
+
 Deno.test("LogLinks drops what arrives on an earlier connection of the same node", () => {
   const { links, events } = createNode("b");
   const sender = createNode("a").links;
