@@ -41,8 +41,8 @@ export function findClientProblems(node: ServingNode): readonly ClientProblem[] 
   });
   return ([["reads", Kinds.Reads, levels.read], ["writes", Kinds.Writes, levels.write]] as const).flatMap(
     ([what, kind, level]): ClientProblem[] => {
-      if (cluster.noQuorum !== undefined) {
-        return [{ what, isForAllKeys: true, reason: cluster.noQuorum.text, remedy: undefined }];
+      if (cluster.noData !== undefined) {
+        return [{ what, isForAllKeys: true, reason: cluster.noData.text, remedy: undefined }];
       }
       if (cluster.oneCopy !== undefined && kind === Kinds.Writes && level !== Consistency.One) {
         const remedy = "Start them. To run without them, restart each running node once with --new-cluster.";

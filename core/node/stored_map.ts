@@ -66,7 +66,7 @@ export class StoredMap {
     await within(this.#findUse(), READ_MS_MAX, clock);
     if (this.#use !== "yes") return await this.keeper.checkLoneUse();
     await within(this.keeper.check(), READ_MS_MAX, clock);
-    // Gossip needs a member id from its first message, also if no map was read.
+    // Gossip needs a member id from its first message, even without a stored map.
     parts.onMapChange?.();
     if (logs?.areOffered) localStore.isChecked = this.keeper.isOpen && !this.#mayLackKeys;
   }
