@@ -62,7 +62,7 @@ export interface KeyCodec {
   askSize(key: Uint8Array): Request;
   /** Reads the reply to `askSize`, in bytes; 0 if there is no such key. */
   readSize(reply: Reply): number;
-  /** A write that changes nothing, but whose effect is the key's current value (effects/effect.ts). */
+  /** A write that changes nothing, but whose effect is the key's current value. See `Feature.RepairRequests`. */
   logAgain(key: Uint8Array): Request;
 }
 

@@ -50,6 +50,8 @@ export const CommandKind = {
   Fence: 10,
   /** Deletes the `awaited` key, which a follower's server has evicted, but not at its home. */
   Discard: 11,
+  /** Gives all replicas the primary's value of the `awaited` key, and keeps the writes of other datacenters. */
+  Repair: 12,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 

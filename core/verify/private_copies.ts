@@ -5,19 +5,19 @@
 import { Consistency } from "../pipeline/consistency.ts";
 import type { ClusterView } from "../coordinator/cluster_view.ts";
 import { LogReceiver } from "../coordinator/log_primary.ts";
-import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { decode, decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Request } from "../pipeline/request.ts";
 import { hasCopy, type ReplicaSet } from "../ring/replica_set.ts";
 import { sleep } from "../system/clock.ts";
 import { type ClusterCopies, CopyError } from "./cluster_copies.ts";
+import { type LogRepairParts, repairThroughLog } from "./log_repair.ts";
 
 const DUPLICATE_PREFIX = "dynomite:duplicate:";
 const PAGE_KEYS = 1024;
 const KEYS_AT_ONCE = 16;
 
-export interface PrivateCopiesParts extends LogParts {
+export interface PrivateCopiesParts extends LogRepairParts {
   readonly copies: ClusterCopies;
   readonly databases: number;
   cluster(): ClusterView;
@@ -86,9 +86,10 @@ async function move(name: KeyName, parts: PrivateCopiesParts): Promise<string | 
   };
   if (await create(name.key)) return undefined;
   // The key exists at its owner, usually because another rack has moved the same orphan first.
-  const { local } = replicaSetOf(name);
+  const { id, local } = replicaSetOf(name);
   const owner = local.find((node) => cluster().replicas[node]!.up) ?? local[0]!;
-  if (cluster().logs.length > 0) await write(name.key, codec.logAgain(bytes));
+  const log = cluster().logs[id];
+  if (log !== undefined) await repairThroughLog(name, log, parts);
   await awaitLatestWrites(owner, parts);
   const [own, other] = await Promise.all(
     [0, owner].map(async (node) => (await copies.read(node, [name], async () => {}))[0]!.digest?.value),

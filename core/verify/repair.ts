@@ -6,22 +6,17 @@
  *
  * Without a log, a rule chooses a replica (repair_rules.ts), whose value is written to the others.
  */
-import type { KeyCodec } from "../contracts/copy_codec.ts";
-import { encodeLatin1 } from "../lib/bytes.ts";
-import { Consistency } from "../pipeline/consistency.ts";
-import { LogReceiver } from "../coordinator/log_primary.ts";
-import type { LogParts } from "../coordinator/log_router.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { RepairRule } from "../reports/verify_report.ts";
 import { areEqual, type ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
+import { type LogRepairParts, repairThroughLog } from "./log_repair.ts";
 import type { Pause, Refetch } from "./refetch.ts";
 import { chooseSource } from "./repair_rules.ts";
 
 export interface RepairParts {
-  readonly copies: ClusterCopies<KeyCodec>;
   /** Undefined if the protocol can't read values in parts. */
   readonly values: ClusterCopies | undefined;
-  readonly logs: LogParts;
+  readonly logs: LogRepairParts;
   readonly refetch: Refetch;
   readonly rule: RepairRule;
   /** The id of a key's replication log, if it has one. */
@@ -46,11 +41,12 @@ export class Repair {
 
   /** Repairs a key. Returns the reason if that isn't possible. */
   async run(name: KeyName, copies: readonly Copy[], pause: Pause): Promise<string | undefined> {
-    const { logOf, values, refetch } = this.#parts;
+    const { logOf, logs, values, refetch } = this.#parts;
     const log = logOf(name);
     try {
       if (log === undefined) return await this.#copy(name, copies);
-      if (values === undefined || !await refetch.run(name, copies, values, pause)) await this.#logAgain(name, log);
+      const isFetched = values !== undefined && await refetch.run(name, copies, values, pause);
+      if (!isFetched) await repairThroughLog(name, log, logs);
     } catch (error) {
       if (!(error instanceof CopyError)) throw error;
       return error.message;
@@ -66,11 +62,5 @@ export class Repair {
       .filter((node) => rule !== "fill" || node === 0);
     if (targets.length > 0) await copy(name, source.node, targets);
     return undefined;
-  }
-  async #logAgain({ database, key }: KeyName, log: number): Promise<void> {
-    const { copies, logs: { router, ...rest } } = this.#parts;
-    const logs = { ...rest, router: router.toHomeOf?.({ database, key }) ?? router };
-    const request = copies.codec.logAgain(encodeLatin1(key));
-    await copies.ask(new LogReceiver(logs, log, Consistency.Quorum), 0, database, request);
   }
 }

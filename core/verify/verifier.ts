@@ -3,6 +3,7 @@
  * verification.ts), moving orphaned keys, measuring data size and memory, and copying function libraries.
  */
 import type { Memory } from "../contracts/capacity.ts";
+import type { VersionGate } from "../contracts/cluster_version.ts";
 import type { KeyCodec } from "../contracts/copy_codec.ts";
 import type { Replica } from "../contracts/replica.ts";
 import { amount } from "../lib/amounts.ts";
@@ -44,6 +45,7 @@ export interface VerifierParts {
   readonly partitioner: Partitioner;
   readonly databases: number;
   readonly logs: LogRouter;
+  readonly version: VersionGate;
   readonly refetch: Refetch;
   readonly leaderless: LeaderlessParts;
   readonly state?: VerificationParts["state"];
@@ -74,7 +76,7 @@ export class Verifier {
   }
   /** Starts a verification. Returns the reason if that isn't possible. */
   start(options: VerifyOptions, rule: RepairRule = "majority"): string | undefined {
-    const { protocol, clock, logger, databases, leaderless, refetch } = this.#parts;
+    const { protocol, clock, logger, databases, leaderless, refetch, version } = this.#parts;
     if (this.#current?.isRunning) return "a verification is already running";
     const isFill = rule === "fill";
     const cluster = isFill ? this.#withOwnDatastore : this.#parts.cluster;
@@ -91,9 +93,8 @@ export class Verifier {
     const itemCopies = items && new ItemCopies(items, copies, leaderless.listItems);
     const shardOf = (name: KeyName) => replicaSetOf(name, this.#parts);
     const repair = new Repair({
-      copies,
       values,
-      logs: { router: this.#parts.logs, protocol, clock, logger },
+      logs: { router: this.#parts.logs, protocol, clock, logger, copies, version },
       refetch,
       rule,
       logOf: (name) => cluster().logs[shardOf(name).id],

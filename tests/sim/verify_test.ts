@@ -63,6 +63,33 @@ for (const replication of ["ordered", "leaderless"] as const) {
   });
 }
 
+for (const hasRedis of [false, true]) {
+  Deno.test(`a repair keeps the concurrent writes of another datacenter (${hasRedis ? "Redis" : "embedded"})`, async () => {
+    const options = { delayMs: 1, remoteDelayMs: 50, splitsOnceIn: 0, hasRedis };
+    await using cluster = await SimCluster.start([...racks(2), ...racks(2, 1, "dc2")], options);
+    await cluster.ready();
+    // No write hides this difference, so the key is repaired while it changes.
+    for (const node of [1, 3]) await cluster.engine(node, "HSET", "hash", "stale", `${node}`);
+    const client = await cluster.connect(2);
+    let count = 0;
+    const stop = cluster.clock.every(45, () => client.send([["HSET", "hash", `field${count++}`, 1]]));
+    await verify(cluster, 0, true);
+    stop();
+    await cluster.clock.run(1000);
+    const fields = Array.from({ length: count }, (_, i) => `field${i}`);
+    const lacking = (await cluster.engines("HMGET", "hash", ...fields)).map((found) => found.split("nil").length - 1);
+    assertEquals(lacking, [0, 0, 0, 0]);
+    assertEquals((await verify(cluster, 0)).differentKeys, 0);
+  });
+}
+
+Deno.test("a repair works while the cluster has the previous version", async () => {
+  await using cluster = await SimCluster.start(racks(2), { delayMs: 1, conf: { holdUpgrade: true } });
+  await cluster.ready();
+  for (const node of [0, 1]) await cluster.engine(node, "SET", "key", `${node}`);
+  assertEquals((await verify(cluster, 0, true)).repairedKeys, 1);
+});
+
 Deno.test("verify compares many keys in each round trip", async () => {
   const delayMs = 50;
   await using cluster = await start("leaderless", racks(2), delayMs);

@@ -277,7 +277,8 @@ export class Participant {
   #namesOf(command: ClientCommand): Names {
     const { kind, step, awaited, watched } = command;
     if (WITHOUT_KEYS.has(kind)) return [];
-    if (kind === CommandKind.Watch || step?.kind === StepKind.Wake) return namesOf(awaited);
+    const namesAwaited = kind === CommandKind.Watch || kind === CommandKind.Repair || step?.kind === StepKind.Wake;
+    if (namesAwaited) return namesOf(awaited);
     const keys = step?.keys ?? this.#host.codec.keysOf(command);
     return keys && namesOf(step === undefined && watched !== undefined ? [...keys, ...watched.keys] : keys);
   }
