@@ -3,6 +3,7 @@ import { type LocalFile, openLocal, scratchFolder } from "../../core/backup/scra
 import type { Recipients } from "../../core/backup/age.ts";
 import { TransferError } from "../../core/backup/errors.ts";
 import { replaceFile } from "../../core/backup/local_files.ts";
+import type { SavedRule } from "../../core/backup/saved_rules.ts";
 import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
 import type { Entry } from "../../protocols/redis/rdb/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
@@ -21,6 +22,7 @@ export interface BackupParts extends SourceParts {
   /** Encrypts the file. Until then, its content is in a scratch folder in `stateDir`. */
   readonly recipients: Recipients | undefined;
   readonly stateDir: string;
+  readonly rules: readonly SavedRule[];
   /** Replaces the reading of a Redis cluster. */
   readonly writeKeys?: WriteKeys | undefined;
 }
@@ -46,6 +48,7 @@ async function writePlain(file: LocalFile, path: string, parts: BackupParts): Pr
   const folder = `${path}.partial-keys`;
   const writer = await (parts.writeKeys ?? writeKeys)(file, folder, parts)
     .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
+  writer.writeRules(parts.rules);
   await writer.finish();
   return writer.keys;
 }

@@ -1,6 +1,7 @@
 /** The reply to `DYNO_BACKUP SOURCE` (answers/backup.ts), in JSON. */
 import { array, boolean, type InferOutput, number, object, optional, record, string } from "valibot";
 import type { ConfigBody } from "../reports/admin_bodies.ts";
+import { savedRules } from "./saved_rules.ts";
 
 export const backupSource = object({
   /** The cluster's id, if it has one. */
@@ -28,6 +29,7 @@ export const sourceReply = object({
   /** The values that commands have set for the cluster. */
   settings: record(string(), string()),
   options: optional(clusterOptions),
+  rules: optional(savedRules),
   /** The node's time, in Unix ms. */
   time: number(),
 });

@@ -84,7 +84,12 @@ const importers: Readonly<Record<string, readonly string[]>> = {
   "protocols/redis/oracle/": ["conf/tools/"],
 };
 /** What a protocol shares with the backup agent: the exceptions to `importers`. */
-const backupContracts = ["core/backup/backup_source.ts", "core/backup/errors.ts", "core/backup/frames.ts"];
+const backupContracts = [
+  "core/backup/backup_source.ts",
+  "core/backup/errors.ts",
+  "core/backup/frames.ts",
+  "core/backup/saved_rules.ts",
+];
 /** Where the program meets the machine. Everything else runs in the simulator. */
 const edges = [
   "core/net/deno_transport.ts",

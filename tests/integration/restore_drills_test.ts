@@ -126,6 +126,44 @@ testWith([LOOPBACK_ADDRESSES], "the drill for a total loss restores the options 
   assertEquals(await cluster.client.pipeline(queries), setup);
 });
 
+testWith([LOOPBACK_ADDRESSES, "redis-server"], "a file and an archive bring back the rules", async () => {
+  await using drill = new Drill();
+  const { folder } = drill;
+  const start = async (...datacenters: string[]) => {
+    const cluster = await drill.startCluster(datacenters.map((datacenter) => ({ ...single[0]!, datacenter })));
+    const canChange = async () => (await cluster.node.fetch("/homes/remove?db=9")).body.startsWith("there is no rule");
+    await until("the cluster accepts rules", canChange);
+    return cluster;
+  };
+  const lost = await start("eu", "us");
+  const agent = await drill.startAgent(lost);
+  await folder.output("home", "löck:", "us", ...statsOf(lost));
+  await folder.output("merge", "--db", "1", ...statsOf(lost));
+  await fill(lost.client, [["SET", "löck:1", "held"]]);
+  await folder.output("backup", "dump.rdb", ...statsOf(lost));
+  await until("the rules are stored", async () => {
+    const { stdout } = await folder.run("restore", "archive", ...statsOf(lost), "--at=latest", "--dry-run", "--exact");
+    return stdout.includes("has 1 key") && !stdout.includes("differ");
+  });
+  await Promise.all([agent.stop("SIGKILL"), lost.node.crash()]);
+  await using redis = await startRedis({ folder: folder.path });
+  using direct = await RespClient.connect(redis.port);
+  assertEquals((await direct.call("GET", "löck:1")).text, "held");
+
+  const cluster = await start("north", "south");
+  const list = () => folder.output("home", "--list", ...statsOf(cluster));
+  const expected = 'north is the home of the keys that begin with "löck:"\nall datacenters merge database 1\n';
+  const output = await folder.output("restore", "dump.rdb", ...statsOf(cluster));
+  assertStringIncludes(output, "restored with north, as there is no us");
+  assertEquals([await list(), (await cluster.client.call("GET", "löck:1")).text], [expected, "held"]);
+
+  await folder.output("merge", "löck:", ...statsOf(cluster));
+  const again = ["restore", "archive", ...statsOf(cluster), "--at=latest", "--exact"];
+  assertStringIncludes(await folder.error(...again), "home us in the backup, merged in the cluster\nadd --rules");
+  await folder.output(...again, "--rules", "backup");
+  assertEquals(await list(), expected);
+});
+
 Deno.test("restore --exact deletes what a backup lacks in all databases, and --verify alone names it", async () => {
   await using folder = new Folder();
   await using node = await startEmbeddedNode();

@@ -1,5 +1,6 @@
 /** `dynomite restore`, from a single backup or from the archive of a continuous one. */
 import { dirname } from "node:path";
+import { CHANGE_MS } from "../../../core/admin/homes.ts";
 import { scratchFolder, sizeOfLocal } from "../../../core/backup/scratch.ts";
 import { parseName } from "../../../core/backup/archive/encrypted_store.ts";
 import type { Flush } from "../../../core/backup/archive/events.ts";
@@ -11,7 +12,7 @@ import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
 import { amount, duration } from "../../../core/lib/amounts.ts";
 import { type TopologyBody, topologyBody } from "../../../core/reports/admin_bodies.ts";
 import { isUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
-import { mismatch } from "../../options/value_types.ts";
+import { mismatch, oneOf } from "../../options/value_types.ts";
 import { findMoment, readCatalog, restoreTo } from "../../transfer/archive/restoration.ts";
 import { type Content, findFiles, readContent, type SourceFile } from "../../transfer/files/file_import.ts";
 import { restoreContent } from "../../transfer/files/file_restore.ts";
@@ -27,6 +28,7 @@ import { EXIT_CODES, fileSource, flagsWith, type ImportFlags, runImport, type So
 import { awaitLastFlush } from "./last_flush.ts";
 import { decrypted, findRemoteFile, type LocationFlags, openStore, sourceFlags } from "./locations.ts";
 import { restoreItems } from "./memcached/restore.ts";
+import { prepareRules, type RulesChoice, ruleSources } from "./restore_rules.ts";
 import { SetupPlan } from "./restore_setup.ts";
 import { NOT_FOR_MEMCACHED, openSession } from "./session.ts";
 import { onStopSignal } from "./signals.ts";
@@ -43,6 +45,7 @@ interface RestoreFlags extends ImportFlags, LocationFlags {
   readonly forValkey: true;
   readonly withUsers: true;
   readonly withSettings: true;
+  readonly rules: typeof ruleSources[number];
 }
 type Given = Partial<RestoreFlags>;
 
@@ -91,6 +94,13 @@ const exactFlag: FlagRow = {
   wholeName: true,
   doc: "replace the selected keys, and delete those that the backup lacks",
 };
+const rulesFlag: FlagRow = {
+  long: "rules",
+  wholeName: true,
+  argument: { shown: "SOURCE", type: oneOf(ruleSources) },
+  doc: "backup or cluster: whose rules of home and merge win (default: add the backup's, and refuse to replace any; " +
+    "cluster with --match or --db)",
+};
 const archiveFlags = [...modeFlags, jsonFlag, ...outputFlags, ...setupFlags];
 const importFlags = flagsWith("refuse a cluster that has keys");
 const importFlagsBut = (...names: string[]) => importFlags.filter(({ long }) => !names.includes(long));
@@ -101,12 +111,14 @@ export const restoreCommand: Command<RestoreFlags> = {
     ...archiveFlags.map((row) => ({ ...row, wholeName: true } as const)),
     ...sourceFlags,
     exactFlag,
+    rulesFlag,
     ...importFlags,
   ],
   details:
     "FILE is an RDB file, - for standard input, or the folder of a continuous backup; files and folders can be " +
     "at s3://bucket/path. It checks the backup before it writes. After an interruption, the same command resumes. " +
     EXIT_CODES,
+  timeoutMs: CHANGE_MS + 7_000,
   async run(given, admin) {
     if (given.exact && given.onConflict === "keep") {
       throw new FlagError("option --exact can't be combined with --on-conflict keep");
@@ -127,7 +139,9 @@ export const restoreCommand: Command<RestoreFlags> = {
       });
     }
     const isReport = given.list ?? given.check;
-    const unused = isReport ? [exactFlag, ...outputFlags, ...setupFlags, ...importFlagsBut("retry")] : [jsonFlag];
+    const unused = isReport
+      ? [exactFlag, rulesFlag, ...outputFlags, ...setupFlags, ...importFlagsBut("retry")]
+      : [jsonFlag];
     refuseFlags(given, [...others, ...unused], `can't be combined with --${mode.long}`);
     if (!isReport) return await restoreMoment(given, admin);
     const { store } = await openStore(given);
@@ -139,7 +153,7 @@ export const restoreCommand: Command<RestoreFlags> = {
 interface Backup extends Pick<Source, "identity"> {
   open(job: Job): Promise<{
     readonly content: Content;
-    beforeWriting?(): Promise<void>;
+    restoreSettings?(): Promise<void>;
     afterWriting?(): Promise<void>;
   }>;
 }
@@ -154,11 +168,21 @@ function restore(given: Given, admin: AdminClient, { identity, open }: Backup): 
     needsEmptyCluster: onConflict === undefined,
     isEncrypted,
     async run(job) {
-      const { content, beforeWriting, afterWriting } = await open(job);
+      const { content, restoreSettings, afterWriting } = await open(job);
+      const restoreRules = await prepareRules(content.rules ?? [], rulesChoiceOf(given), admin, job.progress);
+      const beforeWriting = async () => {
+        await restoreSettings?.();
+        await restoreRules();
+      };
       await restoreContent(content, job, { isExact, isDryRun, isEncrypted, stateDir, beforeWriting });
       if (!isDryRun) await afterWriting?.();
     },
   }, "restored");
+}
+
+function rulesChoiceOf({ rules, match, databases, onConflict, exact }: Given): RulesChoice {
+  const isPartial = match !== undefined || databases !== undefined;
+  return { winner: rules ?? (isPartial ? "cluster" : undefined), isInUse: onConflict !== undefined || exact === true };
 }
 
 /** Returns a single backup as a plain local file. */
@@ -178,7 +202,8 @@ async function restoreMemcached(
   const file = await RdbFile.check(path, new Selection(given.match), name);
   if (!file.isOfMemcached) throw new TransferError(`${name} is a backup of Redis, and this cluster is for Memcached`);
   session.progress.print(describeMoment(1000 * Number(file.records.facts.get("ctime"))));
-  return await restoreItems(file, given, session, topology);
+  const restoreRules = await prepareRules(file.rules, rulesChoiceOf(given), admin, session.progress);
+  return await restoreItems(file, given, session, topology, restoreRules);
 }
 
 async function findBackup(given: Given): Promise<Pick<Backup, "identity"> & { readonly fetch: Fetch }> {
@@ -218,7 +243,7 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
   const { at, beforeFlush, output, databases, stateDir = dirname(output ?? ".") } = given;
   if (output === undefined) refuseFlags(given, outputFlags, "needs --output");
   else {
-    const unused = [exactFlag, ...setupFlags, ...importFlagsBut("match", "db", "state-dir", "retry")];
+    const unused = [exactFlag, rulesFlag, ...setupFlags, ...importFlagsBut("match", "db", "state-dir", "retry")];
     refuseFlags(given, unused, "is for a cluster, and can't be combined with --output");
     if (output === "-" || isUrl(output)) throw new FlagError("option --output: expected a local file");
   }
@@ -262,7 +287,7 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
       return {
         content: await readContent([{ name: path, path, size: sizeOfLocal(path), modifiedAt: undefined }], job),
         // The keys may need a setting, such as maxmemory.
-        beforeWriting: () => plan.restoreSettings(),
+        restoreSettings: () => plan.restoreSettings(),
         afterWriting: () => plan.restoreUsers(),
       };
     },

@@ -140,7 +140,7 @@ async function writeState(file: LocalFile, plan: Plan, moment: Moment, parts: Re
     const changes: { body: Uint8Array; since: number }[] = [];
     let since = 0;
     for (const record of unpack(name, bytes).slice(0, name === names.at(-1) ? moment.flush?.index : undefined)) {
-      if (record.type === "setup") setup = { users: record.users, settings: record.settings, options: record.options };
+      if (record.type === "setup") setup = record;
       if (record.type === "tip") since = record.time;
       if (record.type !== "changes") continue;
       if (record.time > moment.time) {
@@ -188,6 +188,7 @@ async function writeState(file: LocalFile, plan: Plan, moment: Moment, parts: Re
     // Progress reports and signals need the event loop.
     if (++chunks % 100 === 0) await sleep(0);
   }
+  writer.writeRules(setup?.rules ?? []);
   if (selection.isAll) writer.writeLibraries(replay.libraries);
   await writer.finish();
   return { time, keys: writer.keys, setup };

@@ -6,6 +6,7 @@
  *                                                 '------- resulting keys ---'
  */
 import { describeKey, TransferError } from "../../../core/backup/errors.ts";
+import type { SavedRule } from "../../../core/backup/saved_rules.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
@@ -80,6 +81,8 @@ export interface Content {
   readonly time?: number | undefined;
   readonly keys: number;
   readonly libraries: readonly Uint8Array[];
+  /** The rules of `home` and `merge`, if the file is a backup. */
+  readonly rules?: readonly SavedRule[];
   /** False if the order of the keys can differ in another run. */
   readonly isResumable: boolean;
   entries(skipped: number): AsyncIterable<readonly Entry[]>;
@@ -144,7 +147,7 @@ export async function readContent(files: readonly SourceFile[], job: Job): Promi
     base.announce(job);
     const { libraries, facts } = base.records;
     const [keys, time] = [sum(base.keys.values()), 1000 * Number(facts.get("ctime")) || undefined];
-    return { keys, time, libraries, isResumable: true, entries: (skipped) => base.entries(skipped) };
+    return { keys, time, libraries, rules: base.rules, isResumable: true, entries: (skipped) => base.entries(skipped) };
   }
   const replay = new Replay();
   const isUsed = base === undefined ? () => true : await findUsedKeys(parts, replay);

@@ -1,7 +1,9 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
+import { parse } from "valibot";
+import { type SavedRule, savedRules } from "../../../core/backup/saved_rules.ts";
 import { openLocal } from "../../../core/backup/scratch.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
-import { equalBytes } from "../../../core/lib/bytes.ts";
+import { decode, encodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import { crc64 } from "../../../protocols/redis/rdb/crc64.ts";
 import { BadPayload, Truncated } from "../../../protocols/redis/rdb/encoding.ts";
 import {
@@ -47,6 +49,15 @@ export class RdbFile {
 
   get isOfMemcached(): boolean {
     return this.records.facts.get("protocol") === "memcached";
+  }
+
+  /** The rules of `home` and `merge`. Throws a TransferError if they are malformed. */
+  get rules(): readonly SavedRule[] {
+    try {
+      return parse(savedRules, JSON.parse(decode(encodeLatin1(this.records.facts.get("dynomite-rules") ?? "[]"))));
+    } catch {
+      throw new TransferError(`${this.name}: the file is damaged: its rules of home and merge are unreadable`);
+    }
   }
 
   /** Yields the selected keys, without the first `skipped` ones. */

@@ -1,4 +1,5 @@
 import type { LocalFile } from "../../../core/backup/scratch.ts";
+import type { SavedRule } from "../../../core/backup/saved_rules.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { RdbEncoder } from "../../../protocols/redis/feed/snapshots/rdb_encoder.ts";
@@ -25,6 +26,10 @@ export class RdbWriter {
   /** Says that the strings are Memcached items (`RdbFile.isOfMemcached`). */
   markAsMemcached(): void {
     writeFact("protocol", "memcached", this.#out);
+  }
+  /** Stores the rules of `home` and `merge` in an auxiliary field, which Redis ignores (`RdbFile.rules`). */
+  writeRules(rules: readonly SavedRule[]): void {
+    if (rules.length > 0) writeFact("dynomite-rules", JSON.stringify(rules), this.#out);
   }
   writeLibraries(codes: readonly Uint8Array[]): void {
     for (const code of codes) writeLibrary(code, this.#out);

@@ -29,6 +29,7 @@ import { messageOf } from "../../system/logger.ts";
 import { addressOf } from "../../system/transport.ts";
 import { type BackupSource, backupSource, clusterOptions } from "../backup_source.ts";
 import { TransferError } from "../errors.ts";
+import { savedRules } from "../saved_rules.ts";
 import type { Store } from "../stores/store.ts";
 
 const VERSION = 1;
@@ -55,6 +56,7 @@ const setup = object({
   users: optional(array(string())),
   settings: record(string(), string()),
   options: optional(clusterOptions),
+  rules: optional(savedRules),
 });
 const header = variant("type", [
   object({ type: literal("object"), version: number(), name: string() }),
@@ -75,7 +77,7 @@ const header = variant("type", [
 ]);
 export type Header = InferOutput<typeof header>;
 export type Tip = InferOutput<typeof tip>;
-export type Setup = Pick<InferOutput<typeof setup>, "users" | "settings" | "options">;
+export type Setup = Pick<InferOutput<typeof setup>, "users" | "settings" | "options" | "rules">;
 export type ArchiveRecord = Header & { readonly body: Uint8Array };
 export type Changes = Extract<ArchiveRecord, { type: "changes" }>;
 

@@ -2,7 +2,7 @@
  * DYNO_BACKUP, for `dynomite backup --follow`. It is on the client port, because nodes don't know each other's stats
  * ports.
  *
- *     SOURCE           describes the cluster and its options
+ *     SOURCE           describes the cluster, its options and its rules
  *     STORED ms        the archive can restore this moment
  *     GAP ms text      the archive has a gap that ends at this time
  *     DAMAGE ms text   a damaged or missing object was found at this time
@@ -11,6 +11,7 @@
  *     FORGET           there is no continuous backup any more
  */
 import { clusterOptionsOf, type SourceReply } from "../../../core/backup/backup_source.ts";
+import { savedRulesOf } from "../../../core/backup/saved_rules.ts";
 import { backupFaults } from "../../../core/contracts/backup.ts";
 import { encode } from "../../../core/lib/bytes.ts";
 import type { Call } from "./call.ts";
@@ -28,6 +29,7 @@ export function backup({ args, node, client, out }: Call): void {
         node.settings.all.flatMap(({ name, value }) => value === null ? [] : [[name, value]]),
       ),
       options: node.settings.options && clusterOptionsOf([...node.settings.options.list()]),
+      rules: savedRulesOf(node.homes?.rules ?? []),
       time: Math.ceil(node.clock.wall()),
     };
     return out.bulk(encode(JSON.stringify(reply)));

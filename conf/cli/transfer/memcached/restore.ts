@@ -27,18 +27,20 @@ class Problems {
   }
 }
 
-/** Returns the exit code. */
+/** Returns the exit code. `beforeWriting` isn't called in a dry run. */
 export async function restoreItems(
   file: RdbFile,
   { onConflict, dryRun, verify }: Partial<ImportFlags>,
   session: TransferSession,
   topology: TopologyBody,
+  beforeWriting: () => Promise<void>,
 ): Promise<number> {
   const { client, progress } = session;
   await checkTime(client.name, async () => 1000 * Number((await statsOf(client)).get("time")), 1_000);
   const unlisted = await findUnlisted(client, topology);
   if (unlisted !== undefined && verify) throw new TransferError(`--verify isn't possible: ${unlisted}`);
   if (onConflict === undefined) await requireEmpty(session, unlisted);
+  if (!dryRun) await beforeWriting();
   const [counts, failures] = [{ written: 0, kept: 0 }, new Problems()];
   progress.begin("restoring", sum(file.keys.values()));
   for await (const entries of batchesOf(file, session)) {
