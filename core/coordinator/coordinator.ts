@@ -41,6 +41,7 @@ import { AtomicCommands } from "./atomic/atomic_commands.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
 import { type ClusterView, isUnready } from "./cluster_view.ts";
 import { requestHandovers } from "./handover.ts";
+import { HeldMessages } from "./held_messages.ts";
 import type { HomeRoutes, Route } from "./home_routes.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import type { StateChanges } from "../contracts/cluster_state.ts";
@@ -126,6 +127,7 @@ export class Coordinator implements RequestSink {
   readonly #datacenterReads: DatacenterReads | undefined;
   readonly #stateRequests: StateRequests | undefined;
   readonly #order: RequestOrder;
+  readonly #held: HeldMessages;
   readonly #unlogged: UnloggedMessages;
   readonly #blockedParts: BlockedClientParts;
   readonly #scriptContext: ScriptContext | undefined;
@@ -157,7 +159,12 @@ export class Coordinator implements RequestSink {
     const mergedParts: MergedReplyParts = { protocol, memory, replyBytesMax, retries, pool: this.#merged };
     this.earlyReplies = new Pool(() => new ReplyBuffer(memory), POOL_MAX);
     this.#part = new Request(protocol.commands[0]!);
-    this.#order = new RequestOrder(protocol, planner, parts.sampler, parts.node.pubsub);
+    this.#order = new RequestOrder(protocol, planner, {
+      sampler: parts.sampler,
+      pubsub: parts.node.pubsub,
+      homes: () => this.#own.homes,
+    });
+    this.#held = new HeldMessages(protocol, parts.node.pubsub, this.#merged, () => this.cluster);
     this.#unlogged = new UnloggedMessages(protocol, parts.node.pubsub);
     const { clock, logger } = parts.node;
     this.#blockedParts = { codec: protocol.blocking!, clock, findPrimary: this.#findPrimary };
@@ -236,10 +243,6 @@ export class Coordinator implements RequestSink {
   }
 
   mustWait(request: Request, client: Client): boolean {
-    const { order } = client.replies;
-    // These queues send all their requests to one datacenter.
-    const isQueued = this.homes !== undefined && (order.tries ?? order.deferred) !== undefined;
-    if (isQueued && this.homes!.routeOf(request, client) !== order.route) return true;
     return this.#order.mustWait(request, client, this.cluster);
   }
   awaitsPeers(request: Request, client: Client): boolean {
@@ -286,6 +289,7 @@ export class Coordinator implements RequestSink {
     if (replies.order.tries !== undefined) {
       return replies.order.tries.add(request, replies, replies.push(request.quiet));
     }
+    if (request.command.publishesTo !== undefined && this.#held.take(request, client)) return;
     this.#planner.plan(request, client.session, cluster, plan);
     if (
       request.command.routing === Routing.AllNodes && plan.action !== Action.Answer && plan.action !== Action.Refuse
@@ -332,7 +336,7 @@ export class Coordinator implements RequestSink {
         const isDeferred = cluster.partitioned && request.command.access === Access.Write &&
           replies.order.routeWrite(plan.owner);
         if (isDeferred) this.#atomic?.deferWrites(request, client);
-        const { deferred } = replies.order;
+        const { deferred } = replies.order.current;
         if (request.command.isBrief === true && deferred === undefined && this.#runAtOnce(request, plan, replies)) {
           return;
         }

@@ -1,11 +1,11 @@
 /** Makes the requests of a client wait for earlier ones that they could overtake (pending_order.ts). */
 import { Consistency } from "../pipeline/consistency.ts";
-import { ANY_OWNER, hashKey, type PendingOrder } from "../pipeline/pending_order.ts";
+import { ANY_OWNER, hashKey, type PendingOrder, type RouteOrder } from "../pipeline/pending_order.ts";
+import type { Failure } from "../pipeline/reply.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { ReplyQueue } from "../frontend/reply_queue.ts";
 import { Access, KeyList, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Client } from "../frontend/request_sink.ts";
-import type { Session } from "../pipeline/session.ts";
 import { canDefer } from "./atomic/deferred_writes.ts";
 import type { ClusterView } from "./cluster_view.ts";
 import { Action, Plan, type Planner, readsRack } from "./planner.ts";
@@ -29,45 +29,59 @@ function isPlainRead({ command: { access, routing, scripts, byPrimary }, isRecor
     !isRecorded;
 }
 
+/** Usually, a message is held instead (held_messages.ts). Inside a transaction it waits, so that the EXEC follows. */
+function waitsToPublish({ start, end }: Request, { replies: { order }, session }: OrderedClient): boolean {
+  return session.localOnly ? order.hasWrite || order.hasMessage : order.hasWrite && !order.canHold(end - start);
+}
+
 /** Learns which keys the pipelines of clients combine. */
 export interface PipelineSampler {
   /** Called with each write, borrowed. `order` is that of its client. */
   onWrite(request: Request, order: PendingOrder): void;
 }
 
+type OrderedClient = Pick<Client, "replies" | "session" | "watchedKeys">;
+
+/** What the order needs of its node. */
+export interface OrderingNode {
+  readonly sampler?: PipelineSampler | undefined;
+  readonly pubsub?: Pick<PubSub, "hasKeyspaceEvents"> & { isSubscriber(client: object): boolean };
+  /** Undefined while no key has a home. */
+  homes?(): { routeOf(request: Request, client: OrderedClient): string | undefined | Failure } | undefined;
+}
+
 export class RequestOrder {
   readonly #protocol: Protocol;
   readonly #planner: Planner;
-  readonly #sampler: PipelineSampler | undefined;
-  readonly #pubsub: Pick<PubSub, "hasKeyspaceEvents"> | undefined;
+  readonly #node: OrderingNode;
   readonly #keys = new KeyList();
   readonly #plan = new Plan();
 
-  constructor(
-    protocol: Protocol,
-    planner: Planner,
-    sampler?: PipelineSampler,
-    pubsub?: Pick<PubSub, "hasKeyspaceEvents">,
-  ) {
-    this.#pubsub = pubsub;
-    this.#sampler = sampler;
+  constructor(protocol: Protocol, planner: Planner, node: OrderingNode = {}) {
+    this.#node = node;
     this.#protocol = protocol;
     this.#planner = planner;
   }
 
   /** True if the request must wait for the client's earlier requests, because it could overtake them. */
-  mustWait(
-    request: Request,
-    { replies: { order }, session }: Pick<Client, "replies" | "session">,
-    cluster: ClusterView,
-  ): boolean {
-    if (order.isExclusive) return order.tries?.accepts(request) !== true;
-    if (order.deferred?.accepts(request) === false) return true;
+  mustWait(request: Request, client: OrderedClient, cluster: ClusterView): boolean {
+    const { replies: { order }, session } = client;
     const { command } = request;
-    if (cluster.partitioned && this.#waitsForAtomicity(request, order, session, cluster)) return true;
+    // This queue sends all its requests to one datacenter.
+    if (order.tries !== undefined && this.#routeOf(request, client) !== order.current) return true;
+    if (order.isExclusive && order.hasRequest) return order.tries?.accepts(request) !== true;
+    if (command.publishesTo !== undefined) return waitsToPublish(request, client);
+    // The client's own subscriptions must stay as they are until its messages are sent.
+    if (order.hasHeld && command.routing === Routing.Local) {
+      if (command.subscribes || this.#node.pubsub?.isSubscriber(client)) return true;
+    }
+    if (order.hasDeferred) {
+      if (!canDefer(request) || this.#routeOf(request, client).deferred?.accepts(request) === false) return true;
+    }
+    if (cluster.partitioned && this.#waitsForAtomicity(request, client, cluster)) return true;
     if (this.#planner.isStrict && cluster.partitioned && order.hasWrite) {
       if (session.localOnly) return true;
-      if (command.access === Access.Write && this.#overtakesWrite(request, order, session, cluster)) return true;
+      if (command.access === Access.Write && this.#overtakesWrite(request, client, cluster)) return true;
     }
     // A blocking request isn't batched, so it would overtake requests that a primary has refused.
     if (command.byPrimary === "block" && cluster.logs.length > 0 && !session.localOnly) return true;
@@ -79,14 +93,9 @@ export class RequestOrder {
       (mayRunAtCoordinator || (command.namesDatabases && command.routing === Routing.Owner)) &&
       this.#planner.runsAtCoordinator(request, cluster)
     ) return true;
-    // PUBLISH waits even inside a transaction, so that the EXEC follows the earlier writes.
-    if (command.publishesTo !== undefined) return order.hasWrite || (session.localOnly && order.hasMessage);
     if (order.hasMessage && command.access === Access.Write && this.#mayPublish(request)) return true;
-    // A script that may publish must wait, because only writes to the same owner stay in order.
-    if (
-      command.scripts === "run" && cluster.partitioned && order.hasWrite && this.#protocol.pubsub!.mayPublish(request)
-    ) {
-      return true;
+    if (command.scripts === "run" && order.hasWrite && this.#mayPassWrite(request, client, cluster)) {
+      if (this.#protocol.pubsub!.mayPublish(request)) return true;
     }
     // Commands inside a transaction needn't wait: EXEC runs them, after all earlier requests.
     if (command.spans !== undefined && !session.localOnly) {
@@ -97,27 +106,43 @@ export class RequestOrder {
     order.noteWait();
     return true;
   }
+  /** The client's order for the datacenter that runs the request. One that fails counts as local. */
+  #routeOf(request: Request, client: OrderedClient): RouteOrder {
+    const { order } = client.replies;
+    const homes = this.#node.homes?.();
+    if (homes === undefined) return order.current;
+    const route = homes.routeOf(request, client);
+    return order.routeTo(typeof route === "string" ? route : undefined);
+  }
+  /** Only writes to the same owner stay in order. A transaction's home isn't known before its end. */
+  #mayPassWrite(script: Request, client: OrderedClient, { partitioned }: ClusterView): boolean {
+    if (partitioned) return true;
+    if (this.#node.homes?.() === undefined) return false;
+    return client.session.localOnly || client.replies.order.writesBesides(this.#routeOf(script, client).name);
+  }
   /** The rules of `atomic_commands`. */
-  #waitsForAtomicity(request: Request, order: PendingOrder, session: Session, cluster: ClusterView): boolean {
+  #waitsForAtomicity(request: Request, client: OrderedClient, cluster: ClusterView): boolean {
+    const { replies: { order }, session } = client;
     const { routing, access } = request.command;
     if (routing === Routing.Split && request.argCount > 2 && this.#planner.isAtomic(request, session)) {
       this.#planner.plan(request, session, cluster, this.#plan);
-      if (this.#plan.action === Action.Lock) return true;
+      if (this.#plan.action === Action.Lock) return order.hasRequest;
       if (this.#plan.action === Action.Validate) return order.repeatsRead;
     }
     if (access === Access.Write && this.#planner.isAtomic(request, session)) {
-      if (this.#overtakesWrite(request, order, session, cluster)) return true;
+      if (this.#overtakesWrite(request, client, cluster)) return true;
     }
     if (!order.hasValidatedRead || access === Access.None) return false;
     return (access === Access.Write && this.#planner.isStrict) || this.#usesKeyOfRead(request, order);
   }
   /** True if a write must wait for one at another owner, and can't be deferred instead. */
-  #overtakesWrite(write: Request, order: PendingOrder, session: Session, cluster: ClusterView): boolean {
+  #overtakesWrite(write: Request, client: OrderedClient, cluster: ClusterView): boolean {
+    const { replies: { order }, session } = client;
     const isDeferred = !session.localOnly && canDefer(write) && this.#planner.isAtomic(write, session);
-    return !isDeferred && order.hasWrite && order.writesElsewhere(this.#ownerOf(write, cluster));
+    return !isDeferred && order.hasWrite && this.#routeOf(write, client).writesElsewhere(this.#ownerOf(write, cluster));
   }
   #mayPublish(write: Request): boolean {
-    return this.#pubsub?.hasKeyspaceEvents === true ||
+    return this.#node.pubsub?.hasKeyspaceEvents === true ||
       (write.command.scripts === "run" && this.#protocol.pubsub!.mayPublish(write));
   }
   #usesKeyOfRead(request: Request, order: PendingOrder): boolean {
@@ -159,7 +184,7 @@ export class RequestOrder {
       request.precedence = order.begin(isPlainRead(request));
     }
     if (!isWrite) return;
-    if (request.scope === Scope.Ring) this.#sampler?.onWrite(request, order);
+    if (request.scope === Scope.Ring) this.#node.sampler?.onWrite(request, order);
     // In a transaction, EXEC is the write.
     if (!session.localOnly) order.beginWrite();
   }

@@ -99,7 +99,7 @@ export class ReplyQueue implements RetryingSink {
   /** Entries that belong to no request. */
   protected unrequested = 0;
   protected readonly ring: RingBuffer = new RingBuffer((capacity) => this.grow(capacity));
-  readonly order: PendingOrder = new PendingOrder(this.ring);
+  readonly order: PendingOrder = new PendingOrder(this.ring, (number) => this.isUnanswered(number));
   readonly #owner: ReplyQueueOwner;
   readonly #parts: ReplyQueueParts;
   /** The early reply of each entry; null until one has arrived. */
@@ -112,6 +112,7 @@ export class ReplyQueue implements RetryingSink {
   #quietCount = 0;
   /** Count at which the owner wants `onSpace`; -1 for never. */
   #wantedCount = -1;
+  #wantsProgress = false;
   #onOnlyNewest: (() => void) | undefined;
   #review: Review | undefined;
   #blocked: BlockedRequest | undefined;
@@ -178,10 +179,6 @@ export class ReplyQueue implements RetryingSink {
   isUnanswered(number: number): boolean {
     return this.ring.has(number) && this.#early[number & this.ring.mask] === null;
   }
-  findUnanswered(): Set<number> {
-    const numbers = Array.from({ length: this.ring.count }, (_, offset) => this.ring.numberAt(offset));
-    return new Set(numbers.filter((number) => this.isUnanswered(number)));
-  }
 
   /**
    * Adds the request that is being submitted, and returns its number. `quiet` is `Request.quiet`. If it is slow, the
@@ -196,6 +193,7 @@ export class ReplyQueue implements RetryingSink {
   }
   #add(quiet: number): number {
     const number = this.ring.append();
+    if (this.order.hasMarks) this.order.add(number);
     this.#submittedAt[number & this.ring.mask] = this.#parts.time.now;
     if (quiet !== 0) this.#quietCount = this.#quiet.set(number, quiet).size;
     return number;
@@ -207,6 +205,7 @@ export class ReplyQueue implements RetryingSink {
    */
   pushBarrier(): number {
     const number = this.ring.append();
+    if (this.order.hasMarks) this.order.add(number);
     this.#submittedAt[number & this.ring.mask] = NO_REQUEST;
     this.unrequested++;
     return number;
@@ -222,7 +221,9 @@ export class ReplyQueue implements RetryingSink {
       this.out.scheduleFlush();
       return true;
     }
-    const index = this.pushBarrier() & this.ring.mask;
+    const number = this.pushBarrier();
+    const index = number & this.ring.mask;
+    if (this.order.hasMarks) this.order.onAnswered(number);
     const early = this.#early[index] = this.#parts.early.acquire();
     if (!early.store(message, 0, length, ReplyKind.Push)) {
       early.set(message, 0, 0, ReplyKind.Value);
@@ -271,7 +272,7 @@ export class ReplyQueue implements RetryingSink {
     if (this.#review !== undefined && this.#submittedAt[number & this.ring.mask] !== NO_REQUEST) {
       return this.#awaitReview(number, reply);
     }
-    this.order.deferred?.onAnswered(number);
+    if (this.order.hasMarks && this.order.onAnswered(number) && this.#wantsProgress) this.#reportSpace();
     if (this.closed) return false;
     const index = number & this.ring.mask;
     this.#releaseRetry(index);
@@ -331,6 +332,11 @@ export class ReplyQueue implements RetryingSink {
   wantSpace(count: number): void {
     this.#wantedCount = count;
   }
+  /** Like `wantSpace(0)`, but also when one datacenter has answered all its requests, or all messages are answered. */
+  wantProgress(): void {
+    this.#wantedCount = 0;
+    this.#wantsProgress = true;
+  }
 
   /** The client has disconnected: later replies are dropped. */
   close(): void {
@@ -356,6 +362,7 @@ export class ReplyQueue implements RetryingSink {
   }
 
   protected grow(capacity: number): void {
+    this.order.grow(capacity);
     this.#early = this.ring.moved(this.#early, new Array<ReplyBuffer | null>(capacity).fill(null));
     this.#submittedAt = this.ring.moved(this.#submittedAt, new Float64Array(capacity));
     this.#retries = this.ring.moved(this.#retries, new Int32Array(capacity).fill(NO_RETRY));
@@ -388,10 +395,12 @@ export class ReplyQueue implements RetryingSink {
       this.#onOnlyNewest();
       this.#onOnlyNewest = undefined;
     }
-    if (this.ring.count <= this.#wantedCount) {
-      this.#wantedCount = -1;
-      this.#owner.onSpace();
-    }
+    if (this.ring.count <= this.#wantedCount) this.#reportSpace();
+  }
+  #reportSpace(): void {
+    this.#wantedCount = -1;
+    this.#wantsProgress = false;
+    this.#owner.onSpace();
   }
 
   #removeOldest(): void {

@@ -32,11 +32,11 @@ export interface RequestSink {
   /** The request is borrowed until the call returns. Its reply goes to `client.replies`. */
   submit(request: Request, client: Client): void;
   /**
-   * True if the request has to wait until all earlier ones of its client have their replies: otherwise it could run
-   * before one that it depends on, or that must not see what it does.
+   * True if the request has to wait for replies to earlier ones of its client: otherwise it could run before one that it
+   * depends on, or that must not see what it does. It is asked again after `ReplyQueue.wantProgress`.
    */
   mustWait(request: Request, client: Client): boolean;
-  /** Like `mustWait`, for each script and message. Other nodes are asked for what it needs meanwhile. */
+  /** True if a script or message has to wait for all replies. Other nodes are asked for what it needs meanwhile. */
   awaitsPeers?(request: Request, client: Client): boolean;
   /**
    * Like `awaitsPeers`, for each request of a client that reads at `dc_each_safe_quorum`. `isFollowed`: more requests

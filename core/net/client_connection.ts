@@ -105,6 +105,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   #linkDatabase: number | undefined;
   /** The next request is submitted when all earlier ones have their replies. */
   #waitsForReplies = false;
+  /** The next request could overtake an earlier one (`RequestSink.mustWait`). */
+  #waitsForOrder = false;
   /** The link that received the last request, if it was overloaded. */
   #busyLink: BusyLink | undefined;
   #resume: (() => void) | undefined;
@@ -450,9 +452,10 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         ((session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum ||
           request.command.changesState === true) &&
         this.#awaitsCluster(request, next < input.end);
-      if (awaits === true || (replies.count > 0 && (hasOwnLink || (!isPeer && sink.mustWait(request, this))))) {
-        this.#waitsForReplies = true;
-      } else if (
+      this.#waitsForOrder = false;
+      if (awaits === true || (replies.count > 0 && hasOwnLink)) this.#waitsForReplies = true;
+      else if (replies.count > 0 && !isPeer && sink.mustWait(request, this)) this.#waitsForOrder = true;
+      else if (
         (request.command.scripts ?? request.command.publishesTo) !== undefined && !isPeer &&
         sink.awaitsPeers?.(request, this)
       ) {
@@ -460,7 +463,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
       }
       const isEarly = isNew && replies.count >= NEW_PENDING_MAX && request.command.access !== Access.Write;
       if (
-        isEarly || this.#waitsForReplies ||
+        isEarly || this.#waitsForReplies || this.#waitsForOrder ||
         (gate.isActive && !isPeer && !gate.admits(request, this, this.#onAdmitted))
       ) {
         postponed.begin(request, input, next);
@@ -535,6 +538,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
   /** Settles when `#submitRequests` may continue. */
   async #waitToSubmit(): Promise<void> {
     const { replies } = this;
+    const waitsForOrder = this.#waitsForOrder;
+    this.#waitsForOrder = false;
     const { chargedBytes } = this.#in;
     this.#in.shrink();
     // The remaining requests may be small enough to submit.
@@ -546,7 +551,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     if (this.#waitsForReplies) {
       if (replies.count === 0) return void (this.#waitsForReplies = false);
       replies.wantSpace(0);
-    } else replies.wantSpace(replies.count >> 1);
+    } else if (waitsForOrder) replies.wantProgress();
+    else replies.wantSpace(replies.count >> 1);
     if (replies.isBlocked || this.#parts.node.gate.isWaiting(this)) {
       (this.#ahead ??= new ReadAhead(this.#connection, () => this.close())).start();
     }

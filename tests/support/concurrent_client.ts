@@ -57,6 +57,11 @@ export class Client implements Disposable {
     }
     return await this.receive(commands.length);
   }
+  /** Doesn't wait for replies. Rejects if the connection has broken. */
+  async send(commands: readonly Command[]): Promise<void> {
+    const bytes = this.#wire.encode(commands);
+    for (let sent = 0; sent < bytes.length;) sent += await this.#connection.write(bytes.subarray(sent));
+  }
   async receive(count: number, limitMs = TIMEOUT_MS): Promise<Reply[]> {
     const cancel = this.#clock.after(limitMs, () => this.close());
     const replies: Reply[] = [];

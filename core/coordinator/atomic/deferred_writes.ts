@@ -1,6 +1,6 @@
 /**
  * Keeps a pipeline's writes in order across shards. A write that could overtake an earlier one is deferred, and so are
- * the requests after it, until the earlier ones have their replies.
+ * the requests after it for the same datacenter, until the earlier ones have their replies.
  *
  *     SET a1   SET b1   GET a2   SET b2   SET a3
  *     sent     |---- a run ----------|   |-----|
@@ -12,6 +12,7 @@ import { assert } from "../../lib/assert.ts";
 import { sliceBriefly } from "../../lib/bytes.ts";
 import type { Client } from "../../frontend/request_sink.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
+import { ANY_OWNER, type RouteOrder } from "../../pipeline/pending_order.ts";
 import { Access, type Request, Routing } from "../../pipeline/request.ts";
 import type { Planner } from "../planner.ts";
 import type { SpanParts } from "../spanning/ranges.ts";
@@ -75,6 +76,7 @@ function isWrite({ request }: DeferredRequest): boolean {
 export class DeferredWrites {
   readonly #parts: DeferringParts;
   readonly #client: Client;
+  readonly #route: RouteOrder;
   readonly #level: Consistency;
   readonly #deferred: DeferredRequest[] = [];
   /** The numbers of the requests in flight. */
@@ -87,9 +89,10 @@ export class DeferredWrites {
   constructor(parts: DeferringParts, client: Client, level: Consistency) {
     this.#parts = parts;
     this.#client = client;
+    this.#route = client.replies.order.current;
     this.#level = level;
     this.#topology = parts.span.cluster().topology;
-    this.#awaited = client.replies.findUnanswered();
+    this.#awaited = client.replies.order.findUnanswered();
     // The requests that have arrived with the first one are added before the release continues.
     if (this.#awaited.size === 0) void this.#release();
   }
@@ -111,22 +114,22 @@ export class DeferredWrites {
   onAnswered(number: number): void {
     if (!this.#awaited.delete(number) || this.#awaited.size > 0) return;
     if (this.#deferred.length > 0) void this.#release();
-    else this.#client.replies.order.deferred = undefined;
+    else this.#route.deferred = undefined;
   }
 
   async #release(): Promise<void> {
     const { span, planner } = this.#parts;
-    const { replies, replies: { order } } = this.#client;
-    order.awaitsCluster = span.router.hasPausedClients;
-    await untilResumed(span, () => replies.closed);
-    order.awaitsCluster = false;
+    const route = this.#route;
+    route.isPaused = span.router.hasPausedClients;
+    await untilResumed(span, () => this.#client.replies.closed);
+    route.isPaused = false;
     const cluster = span.cluster();
     if (this.#topology !== cluster.topology) {
       this.#topology = cluster.topology;
       for (const one of this.#deferred) one.owner = planner.replicaSetOf(one.request, one.request.keyArg, cluster).id;
     }
     const shared = planner.canLock(cluster) ? countShared(this.#deferred) : 0;
-    order.expectsTransaction = shared > 0;
+    route.expectsTransaction = shared > 0;
     if (shared > 0) this.#commit(this.#take(shared));
     else this.#send(this.#take(countRun(this.#deferred)));
   }
@@ -140,7 +143,10 @@ export class DeferredWrites {
     return taken;
   }
   #send(run: readonly DeferredRequest[]): void {
-    if (this.#deferred.length === 0) this.#client.replies.order.endDeferring(run.find(isWrite)?.owner);
+    if (this.#deferred.length === 0) {
+      this.#route.deferred = undefined;
+      this.#route.writeOwner = run.find(isWrite)?.owner ?? ANY_OWNER;
+    }
     for (const { request, number } of run) this.#parts.send(request, this.#client, number);
   }
   #commit(requests: readonly DeferredRequest[]): void {

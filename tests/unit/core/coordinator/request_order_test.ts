@@ -44,13 +44,14 @@ function waits(
   const order = new RequestOrder(protocol, planner);
   const replies = new ReplyQueue(new CollectedOutput(), { onSpace() {} }, queueParts(protocol));
   const session = protocol.createSession(true);
+  const client = { replies, session, watchedKeys: undefined };
   const requests = text.split(" | ").map((line) => redisRequest(...line.split(" ")));
   const last = requests.pop()!;
   const pending: number[] = [];
   for (const request of requests) {
     replies.order.isFollowed = isPipeline;
     // The replies have come before a request that has to wait is sent.
-    if (replies.count > 0 && order.mustWait(request, { replies, session }, cluster)) {
+    if (replies.count > 0 && order.mustWait(request, client, cluster)) {
       for (const number of pending.splice(0)) replies.onReply(number, new Reply());
     }
     replies.order.isExclusive = request.command.spans === Span.Nodes;
@@ -61,15 +62,16 @@ function waits(
     pending.push(replies.push());
     order.sent(request, plan, replies, pending.at(-1)!);
   }
-  return order.mustWait(last, { replies, session }, cluster);
+  return order.mustWait(last, client, cluster);
 }
 
 const examples: readonly (readonly [requests: string, isWaiting: boolean, options?: Options])[] = [
   ["SET k 1 | GET k", false],
   ["SET k 1 | SET k 2", false],
   ["GET k | GET k", false],
-  ["SET k 1 | PUBLISH c m", true],
-  ["SET k 1 | SPUBLISH c m", true, { hasLogs: false }],
+  // It is held instead, unless it is too large.
+  ["SET k 1 | PUBLISH c m", false],
+  [`SET k 1 | SPUBLISH c ${"m".repeat(2 ** 22)}`, true, { hasLogs: false }],
   ["GET k | PUBLISH c m", false],
   ["SET k 1 | EVAL redis.call('publish','c','m') 1 j", true, { nodes: 2 }],
   ["SET k 1 | EVAL redis.call(unpack(ARGV)) 1 j PUBLISH c m", true, { nodes: 2 }],
@@ -125,7 +127,7 @@ const examples: readonly (readonly [requests: string, isWaiting: boolean, option
 
 Deno.test("RequestOrder.mustWait() is true for a request that depends on a pending one", () => {
   for (const [requests, isWaiting, options] of examples) {
-    assertEquals(waits(requests, options), isWaiting, `${requests} ${JSON.stringify(options ?? {})}`);
+    assertEquals(waits(requests, options), isWaiting, `${requests.slice(0, 100)} ${JSON.stringify(options ?? {})}`);
   }
 });
 

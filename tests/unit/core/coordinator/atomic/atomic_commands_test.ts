@@ -71,9 +71,9 @@ Deno.test("AtomicCommands defers only the writes with one key, at a quorum level
     session.writeConsistency = level;
     replies.push();
     atomic.deferWrites(argsOf(write)[0], client);
-    const { deferred } = order;
+    const { deferred } = order.current;
     assertEquals(deferred !== undefined, isDeferred, write);
     atomic.deferWrites(argsOf(write)[0], client);
-    assertStrictEquals(order.deferred, deferred, write);
+    assertStrictEquals(order.current.deferred, deferred, write);
   }
 });

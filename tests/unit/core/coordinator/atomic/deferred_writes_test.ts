@@ -29,7 +29,7 @@ function setUp(...lines: string[]) {
     send: (request, _, number) => sent.push(`${number} ${lineOf(request)}`),
   };
   replies.push();
-  const deferred = order.deferred = new DeferredWrites(parts, client, Consistency.Quorum);
+  const deferred = order.current.deferred = new DeferredWrites(parts, client, Consistency.Quorum);
   const submit = (line: string) => {
     const request = requestOf(line);
     deferred.add(request, node.plan(request, client).owner, replies.push());
@@ -60,19 +60,19 @@ Deno.test("DeferredWrites sends a few runs one after the other", async () => {
   assertEquals(await answer(0), ["1 SET a1 1", "2 GET b1", "3 SET a2 1"]);
   submit("DEL b3");
   assertEquals(await answer(1, 3), []);
-  assertEquals([await answer(2), order.deferred], [["4 SET b2 1", "5 DEL b3"], undefined]);
+  assertEquals([await answer(2), order.current.deferred], [["4 SET b2 1", "5 DEL b3"], undefined]);
 });
 
 Deno.test("DeferredWrites turns many runs into a transaction, which ends with their last write", async () => {
   const { order, answer } = setUp("GET b1", ...alternating, "GET a1");
   assertEquals(await answer(0), ["transaction 1 2 3 4 5"]);
-  assertEquals([await answer(1, 2, 3, 4, 5), order.deferred], [["6 GET a1"], undefined]);
+  assertEquals([await answer(1, 2, 3, 4, 5), order.current.deferred], [["6 GET a1"], undefined]);
 });
 
 Deno.test("DeferredWrites defers later requests until its transaction is answered", async () => {
   const { order, deferred, answer } = setUp(...alternating);
-  assertEquals([await answer(0), order.deferred], [["transaction 1 2 3 4"], deferred]);
-  assertEquals([await answer(1, 2, 3, 4), order.deferred], [[], undefined]);
+  assertEquals([await answer(0), order.current.deferred], [["transaction 1 2 3 4"], deferred]);
+  assertEquals([await answer(1, 2, 3, 4), order.current.deferred], [[], undefined]);
 });
 
 Deno.test("DeferredWrites ends a transaction before a cursor, a large value and too many reads", async () => {
@@ -116,5 +116,5 @@ Deno.test("DeferredWrites finds its runs again after a ring change", async () =>
   node.view = clusterOf({}, "abcd");
   assertEquals(await answer(0), ["1 RPUSH a1 1", "2 HSET a2 f v"]);
   assertEquals([await answer(1), await answer(2)], [[], ["3 HSET d3 f v"]]);
-  assertEquals([await answer(3), order.deferred], [["4 RPUSH a1 2"], undefined]);
+  assertEquals([await answer(3), order.current.deferred], [["4 RPUSH a1 2"], undefined]);
 });
