@@ -22,7 +22,7 @@ interface StateOwner extends NodeView {
   readonly logs: Replication;
   readonly map: ClusterMapManager;
   readonly partitioner: Partitioner;
-  readonly homes: { use: StateParts["useHomes"] };
+  readonly homes: NodeView["homes"] & { use: StateParts["useHomes"] };
   readonly homeMoves: { readonly isChanging: boolean; answer: StateParts["answerHome"] };
   readonly ring: NodeView["ring"] & { readonly latest: Topology };
 }
