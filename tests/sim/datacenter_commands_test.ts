@@ -150,7 +150,8 @@ for (const [type, { start, commands }] of Object.entries(types)) {
     const pairs = commands.flatMap((one) => commands.map((other) => [one, other] as const));
     const keys = pairs.map(([one, other]) => `${one} | ${other}`);
     for (const key of keys) await run(0, start, key);
-    await cluster.clock.run(1000);
+    // Until then, the second datacenter refuses additions to the stream.
+    await cluster.clock.run(start.startsWith("XADD") ? 10_000 : 1000);
     cluster.cut(0, 1);
     // The second datacenter is later for these, and earlier in the pair the other way round.
     for (const [i, [one, other]] of pairs.entries()) {

@@ -148,7 +148,8 @@ for (const [name, start] of Object.entries(starts)) {
     const commands = await findWrites(clients[0], start);
     const pairs = commands.flatMap((one) => commands.map((other) => ({ one, other, key: `${one} | ${other} |` })));
     await run(clients[0], pairs.map(({ key }) => [start, key]));
-    await cluster.clock.run(500);
+    // Until then, the second datacenter refuses additions to the stream.
+    await cluster.clock.run(start.startsWith("XADD") ? 10_000 : 500);
     cluster.cut(0, 1);
     await run(clients[0], pairs.map(({ one, key }) => [one, key]));
     await run(clients[1], pairs.map(({ other, key }) => [other, key]));

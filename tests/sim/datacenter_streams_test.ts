@@ -1,5 +1,6 @@
 /** The later commands for streams keep the entries that another datacenter adds at the same time. */
 import { assertEquals } from "@std/assert";
+import { SKEW_MS } from "../../core/replication/replica/datacenters/key_index.ts";
 import { commandsFor, forms, STREAM, streamWrites, valuesOf } from "../support/examples/later_streams.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
@@ -14,7 +15,8 @@ for (const [name, form] of Object.entries(forms)) {
       [0, 1].map((side) => ({ write, side, key: `${side} ${write[0]}` }))
     );
     for (const { key } of cases) await clients[0]!.pipeline(commandsFor(key, STREAM));
-    await cluster.clock.run(500);
+    // Either datacenter may then add entries.
+    await cluster.clock.run(SKEW_MS);
     for (const node of [0, 1, 2, 3]) cluster.cut(node, 4);
     for (const { key, side, write: [line] } of cases) {
       await clients[1 - side]!.call("XADD", key, "*", "n", "x");

@@ -83,7 +83,10 @@ export class SharedKeysLoad implements AsyncDisposable {
     const limiter = `limiter ${Math.floor(Date.now() / WINDOW_MS)}`;
     const writes: (readonly [key: string, write: Args])[] = [
       ...Object.entries(counters).map(([key, of]) => [key, of(amount)[0]] as const),
-      ...Object.entries(collections).map(([key, of]) => [key, of(elementOf(side, n))[0]] as const),
+      // A stream takes entries from one datacenter at a time.
+      ...Object.entries(collections).filter(([key]) => key !== "stream" || side === 0).map(([key, of]) =>
+        [key, of(elementOf(side, n))[0]] as const
+      ),
       [limiter, ["EVAL", LIMIT, 1, limiter, amount, 3_600_000]],
     ];
     const records = writes.map(([key]) => this.#writesTo(key)[side]!);

@@ -14,9 +14,8 @@
  * The reply to XADD doesn't show whether the message was a duplicate. In its place, the engine reports 0, and a
  * recorded script null. So a server runs such a write as a script.
  *
- * In front of a server, that needs EVAL and XINFO. In a function, or in a transaction with a write such as MSETEX or
- * HEXPIRE, these writes replace the whole stream in other datacenters too. A server that is too old for them skips
- * XNACK, XCFGSET and trimming with ACKED, and keeps the references that DELREF removes.
+ * In front of a server, that needs EVAL and XINFO. A server that is too old for these writes skips XNACK, XCFGSET and
+ * trimming with ACKED, and keeps the references that DELREF removes.
  */
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { CommandTable, RedisCommand } from "../commands/command_table.ts";
@@ -69,15 +68,21 @@ export function fitsScript({ command, argCount }: Request): boolean {
   return laterStreamWrites.has(command.name) && argCount <= SCRIPT_ARGS_MAX;
 }
 
-/** Returns the write, or the transaction, with scripts in place of these commands. `part` is overwritten. */
-export function inScripts(write: Request, table: CommandTable, part: Request, out: CommandWriter): Request {
+/** Returns the write, or the transaction, with scripts in place of the wanted commands. `part` is overwritten. */
+export function inScripts(
+  write: Request,
+  isWanted: (command: Request) => boolean,
+  table: CommandTable,
+  part: Request,
+  out: CommandWriter,
+): Request {
   if (write.command !== table.transaction) {
     writeCall(write, out);
     return out.finish(write);
   }
   for (let arg = FIRST_COMMAND; arg < write.argCount;) {
     arg = readCommand(table, write, arg, part);
-    if (fitsScript(part)) writeCall(part, out);
+    if (isWanted(part)) writeCall(part, out);
     else out.copy(part);
   }
   return out.finish(write, true);
@@ -164,21 +169,30 @@ export function isLocalCopy(restore: Request): boolean {
 }
 
 /** The options of XADD or XTRIM. Numbers are indexes of arguments, 0 for none. */
-function readOptions(write: Request) {
+interface StreamOptions {
+  readonly end: number;
+  readonly strategy: number;
+  readonly limit: number;
+  readonly producer: number;
+  readonly policy: "delref" | "acked" | undefined;
+}
+export function readOptions(write: Request): StreamOptions {
   const { words } = laterStreamWrites.get("xadd")!;
-  let [end, strategy, producer] = [2, 0, 0];
+  let [end, strategy, limit, producer] = [2, 0, 0, 0];
   let policy: "delref" | "acked" | undefined;
   while (end < write.argCount) {
-    const [word, values = 0] = words.find(([word]) => write.isWord(end, word)) ?? [];
-    if (word === undefined) break;
+    const option = words.find(([word]) => write.isWord(end, word));
+    if (option === undefined) break;
+    const [word, values] = option;
     if (word === "delref" || word === "acked") policy = word;
+    else if (word === "limit") limit = end;
     else if (word === "maxlen" || word === "minid") {
       strategy = end;
       if (write.isWord(end + 1, "~") || write.isWord(end + 1, "=")) end++;
     } else if (word.startsWith("idmp")) producer = end + 1;
     end += 1 + values;
   }
-  return { end, strategy, producer, policy };
+  return { end, strategy, limit, producer, policy };
 }
 
 /** The script names its command and key, so that the journal needn't assume that it changes others. */

@@ -11,7 +11,7 @@
  * may have changed. `HINCRBY` and similar commands are followed by the values and the expiry times of its fields
  * (fields.ts). `XNACK` and similar commands are followed by the length of the stream, or by its value, its expiry time
  * and its length (later_streams.ts). With several datacenters, a removal by range is followed by its members
- * (shared.ts).
+ * (shared.ts), and `run` ends with `!` and the marks of the keys, by which writes are refused (merged_writes.ts).
  *
  * The messages go to a shard channel, because clients can't match those with a pattern. Where the node can't subscribe
  * to one, the script returns them instead: `[[message, ...], its own reply or error]`.
@@ -28,6 +28,7 @@ import { rows } from "../commands/rows.ts";
 import { TRY_CHANNEL } from "../wire/try_codec.ts";
 import { laterStreamWrites } from "./later_streams.ts";
 import type { LoggedEffects } from "./logged_effects.ts";
+import { KeyMark, OTHER_PRODUCER, replacing, wholeValueRefusal } from "./merged_writes.ts";
 import { type Script, startOfCode } from "./scripts.ts";
 import { MEMBERS_MAX, RANKS_MAX } from "./shared.ts";
 
@@ -84,6 +85,8 @@ return lost or {told,result}`,
 const RUNTIME = `
 local redis,run,kinds,known,selects=redis,ARGV[#ARGV],{},{},{}
 ARGV[#ARGV]=nil
+local marks
+if IS_SHARED then run,marks=string.match(run,'([^!]*)!?(.*)') end
 local call,pack,find,upper,format=redis.pcall,cmsgpack.pack,string.find,string.upper,string.format
 if find(run,':',1,true) then
   local large,packAll={},pack
@@ -191,6 +194,7 @@ local function hideDatabases(args)
   end
   return found
 end
+MERGING
 local function wrap(raises)
   return function(...)
     local name=...
@@ -204,21 +208,27 @@ local function wrap(raises)
       end
     end
     local args,value=kind~=0 and {...}
-    local converted=false
+    local converted,refusal=false
     if args then
       for i=2,#args do
         local text=type(args[i])=='number' and digits(args[i])
         if text then args[i]=text converted=true end
       end
       if selects[name] and hideDatabases(args) then converted=true end
+      if IS_SHARED then
+        local isValid,found=pcall(refusalOf,kind,args,known[name])
+        refusal=isValid and found
+        if kind==4 and select(2,pcall(trimExactly,args))==true then converted=true end
+      end
     end
     local added=kind==4 and upper(name)=='XADD' and select(2,pcall(hasUnknown,args,known[name]))==true and addedTo(args)
     local members=kind==9 and select(2,pcall(membersOf,args))
     local denial=kind==6 and call('COMMAND','GETKEYS','GET','k').err
-    local marks=kind==8 and args[2]~='${TRY_CHANNEL}' and call('PUBLISH','${MARK_CHANNEL}','logged')
+    local isMarked=kind==8 and args[2]~='${TRY_CHANNEL}' and call('PUBLISH','${MARK_CHANNEL}','logged')
     if denial then value={err='ERR Dynomite: '..name..' needs COMMAND GETKEYS to be replicated: '..denial}
+    elseif refusal then value={err=refusal}
     elseif converted then value=call(unpack(args)) else value=call(...) end
-    if marks then call('PUBLISH','${MARK_CHANNEL}','end') end
+    if isMarked then call('PUBLISH','${MARK_CHANNEL}','end') end
     if type(value)=='table' and value.err then
       if not raises then return value end
       local _,place=pcall(error,'',3)
@@ -257,6 +267,8 @@ local function wrap(raises)
         state={must('DUMP',key) or false,must('PEXPIRETIME',key),state}
       end
       publish(not isDuplicate and value or false,args,state)
+    elseif IS_SHARED and kind==6 and isChange(args,value) then
+      publish(value,args,upper(name)=='INCREX' and {must('DUMP',key) or false,must('PEXPIRETIME',key)} or {})
     elseif kind==6 then
       if kinds[name]~=6 then must('COMMAND','GETKEYS','GET','k') end
       local keys=call('COMMAND','GETKEYS',unpack(args))
@@ -268,7 +280,7 @@ local function wrap(raises)
         if time>0 then publish(1,'PEXPIREAT',key,time) end
       elseif kind==4 and value then
         for i=3,6 do
-          if args[i]=='~' then
+          if args[i]=='~' and find(upper(args[i-1]),'^M[AI][XN]') then
             local limit=upper(args[i-1])=='MAXLEN' and tonumber(args[i+1]) or 0
             publish(1,'XTRIM',key,'MAXLEN',math.max(must('XLEN',key),math.min(limit,2^31)))
             break
@@ -282,6 +294,49 @@ end
 local library=setmetatable({call=wrap(true),pcall=wrap(false)},{__index=redis})
 if lists then for name in pairs(redis) do library[name]=library[name] end end
 RUN`;
+
+/**
+ * The part of the runtime for several datacenters, which follows merged_writes.ts. `isChange` is true for a write with a
+ * form for them, unless Lua has rounded its reply.
+ */
+const MERGING = `
+local markByKey={}
+for i=1,#marks-1 do markByKey[KEYS[i]]=string.sub(marks,i+1,i+1) end
+local function markOf(key)
+  return markByKey[tostring(key)] or marks=='' and '${KeyMark.Home}' or string.sub(marks,1,1)
+end
+local function refusalOf(kind,args,options)
+  local name=upper(args[1])
+  if name=='XADD' and markOf(args[2])=='${KeyMark.OtherProducer}' then return '${OTHER_PRODUCER}' end
+  if kind==2 or (kind~=6 and not options) then return end
+  if find(' MSETEX INCREX ${[...replacing].join(" ").toUpperCase()} ',' '..name..' ',1,true) then return end
+  options=laterOptionsOf(name) or options
+  if options and not hasUnknown(args,options) or find(name,'^FT%.') and not find(name,'^FT%.SUG') then return end
+  for _,key in ipairs(call('COMMAND','GETKEYS',unpack(args))) do
+    if markOf(key)~='${KeyMark.Home}' then return 'ERR Dynomite: This '..name..'${wholeValueRefusal("")}' end
+  end
+end
+local function trimExactly(args)
+  local options,i,tilde,limit=laterOptionsOf(upper(args[1])),3
+  while args[i] and options[upper(args[i])] do
+    local word=upper(args[i])
+    if word=='LIMIT' then limit=i end
+    if find(word,'^M') and find(args[i+1],'^[=~]$') then
+      i=i+1
+      tilde=word=='MINID' and args[i]=='~' and i
+    end
+    i=i+1+options[word]
+  end
+  if not tilde or markOf(args[2])=='${KeyMark.Home}' then return end
+  args[tilde]='='
+  for _=1,limit and 2 or 0 do table.remove(args,limit) end
+  return true
+end
+local function isChange(args,value)
+  local name=upper(args[1])
+  if name=='INCREX' then return type(value[2])~='number' or math.abs(value[2])<2^53 end
+  for i=name=='MSETEX' and 3+2*args[2] or #args+1,#args do if upper(args[i])=='KEEPTTL' then return true end end
+end`;
 
 function optionsOf(usesLaterCommands: boolean): string {
   return Object.entries(rows).flatMap(([name, { options, laterOptions }]) =>
@@ -364,8 +419,8 @@ export class ScriptWriter {
       USES_LATER: String(usesLaterCommands),
       FIELD_WRITES: `' ${fields.join(" ")} '`,
     };
-    const form = this.#channel === undefined ? RETURNING : PUBLISHING;
-    const code = RUNTIME.replace(/\b(?:TELL|RUN)\b/g, (name) => form[name as keyof typeof form]).replace(
+    const form = { ...this.#channel === undefined ? RETURNING : PUBLISHING, MERGING: logsAbsent ? MERGING : "" };
+    const code = RUNTIME.replace(/\b(?:TELL|RUN|MERGING)\b/g, (name) => form[name as keyof typeof form]).replace(
       /CHANNEL|READS|WRITES|OPTIONS|FIELD_WRITES|LATER_STREAMS|USES_LATER|IS_SHARED|DATABASES/g,
       (name) => names[name as keyof typeof names],
     );

@@ -1,12 +1,14 @@
 /** Request handling that is shared by replicas on the embedded engine and on a server. */
+import type { ClientCommand } from "../../../core/effects/effect.ts";
 import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import type { KeyRange } from "../../../core/effects/replica_datastore.ts";
 import type { RequestParser, TransactionCodec } from "../../../core/frontend/protocol.ts";
-import type { ByteRange } from "../../../core/lib/bytes.ts";
+import { type ByteRange, encode } from "../../../core/lib/bytes.ts";
 import type { Failure } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import { syntaxError } from "../../../core/storage/embedded/command_error.ts";
 import { numberAt, standalone } from "../wire/transaction_codec.ts";
+import type { LoggedEffects } from "./logged_effects.ts";
 
 /**
  * The databases that FLUSHDB or FLUSHALL empties, of `count`; undefined for other commands. A replica deletes only the
@@ -39,6 +41,16 @@ export function databasesRefusal(request: Request, range: Pick<KeyRange, "isWhol
   }
   if ((name !== "flushdb" && name !== "flushall") || argCount === 1) return undefined;
   return argCount === 2 && (request.isWord(1, "sync") || request.isWord(1, "async")) ? undefined : syntaxError;
+}
+
+/** See `ReplicaDatastore.refusalOf`. */
+export function mergeRefusalOf(
+  write: ClientCommand,
+  { merged }: Pick<LoggedEffects, "merged">,
+  parser: RequestParser,
+): Uint8Array | undefined {
+  const error = merged?.refusalOf(parseLogged(parser, write, write.replyFormat));
+  return error === undefined ? undefined : encode(`-${error}\r\n`);
 }
 
 /** Parses a command or an effect of the replication log. The result is valid until the parser is used again. */

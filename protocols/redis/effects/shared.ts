@@ -7,18 +7,20 @@
  *     SMOVE a b m                         SREM a m, SADD b m
  *     ZREMRANGEBYSCORE z 0 99             ZREM z m n
  *     XGROUP CREATE s g $                 XGROUP CREATE s g 2-0
+ *     MSETEX 1 k v KEEPTTL                SET k v KEEPTTL
  *
  * Some of them need a query. Without its reply, as in a server's script, they do with less.
  *
  * In a script, or at a server that refuses XINFO GROUPS, a group's read thus leaves its `lag` too high elsewhere, and
- * `$` in XGROUP means each datacenter's own last entry. In a server's transaction, `MAXLEN ~` cuts the other
- * datacenters' streams to the local length.
+ * `$` in XGROUP means each datacenter's own last entry.
  */
 import { decodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { findArg, Outcome } from "../commands/log_rules/outcome.ts";
+import { findWord } from "../wire/build_request.ts";
 import type { CommandWriter } from "../wire/command_writer.ts";
 import type { ReplyCursor } from "../wire/reply_cursor.ts";
+import { numberAt } from "../wire/transaction_codec.ts";
 import { beginClaim, endClaim, NEWEST, writeRefresh } from "./streams.ts";
 
 export interface SharedForm {
@@ -27,6 +29,8 @@ export interface SharedForm {
   /** Writes the reads that run directly after the write, or directly before it with `queriesFirst`. */
   query?(write: Request, out: CommandWriter, isOfServer: boolean): void;
   readonly queriesFirst?: true;
+  /** The form replaces the whole values that the write is usually logged as. */
+  readonly replacesValues?: true;
   /** `reply` is at a value that isn't an error, and `state` at the reply to the query. */
   write(write: Request, reply: ReplyCursor, state: ReplyCursor | undefined, nowMs: number, out: CommandWriter): Outcome;
 }
@@ -191,6 +195,20 @@ const smove: SharedForm = {
   },
 };
 
+/** MSETEX numkeys key value [key value ...] [NX | XX] KEEPTTL. A whole value would include the expiry time. */
+const msetex: SharedForm = {
+  replacesValues: true,
+  applies: (write) => write.argCount > 4 && findWord(write, "keepttl", 2 + 2 * Math.max(0, numberAt(write, 1))) > 0,
+  write(write, reply, _state, _nowMs, out) {
+    if (reply.integer === 0) return Outcome.Unchanged;
+    for (let i = 1; i <= numberAt(write, 1); i++) {
+      out.beginWith("SET", write, 2 * i, 2 * i + 2);
+      out.text("KEEPTTL");
+    }
+    return Outcome.Written;
+  },
+};
+
 /** A removal of more members is logged as its range. */
 export const MEMBERS_MAX = 1000;
 /** Replaces `MEMBERS_MAX` for ranks such as `0 -101`, whose query returns this many even if nothing is removed. */
@@ -230,6 +248,7 @@ const zremrangebyrank = removal((write, out) => {
 });
 
 const forms: ReadonlyMap<string, SharedForm> = new Map(Object.entries({
+  msetex,
   smove,
   zremrangebylex: removalBy("BYLEX"),
   zremrangebyrank,

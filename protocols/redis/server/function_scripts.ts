@@ -15,9 +15,12 @@ export const librariesQuery = commandOf("FUNCTION", "LIST", "WITHCODE");
 /** A script that stands for a function has no hash of its own. */
 const NO_HASH = "0".repeat(40);
 
-/** A library with loops stays as it is, because FUNCTION KILL and FUNCTION STATS wouldn't find its script. */
-export function canRunAsScript({ facts }: Script): boolean {
-  return facts.isStateless && facts.keys !== "hidden" && !facts.hasLoops;
+/**
+ * A library with loops stays as it is, because FUNCTION KILL and FUNCTION STATS wouldn't find its script. But the whole
+ * values of merged keys would erase the changes of other datacenters.
+ */
+export function canRunAsScript({ facts }: Script, usesMergedKey: boolean): boolean {
+  return facts.isStateless && facts.keys !== "hidden" && (usesMergedKey || !facts.hasLoops);
 }
 
 /** Returns a script for each function of the library, by name; none unless the reply to `librariesQuery` lists it. */

@@ -50,6 +50,7 @@ import {
   databasesRefusal,
   findRecordedFlush,
   flushedBy,
+  mergeRefusalOf,
   parseLogged,
   stallError,
 } from "../effects/replica_requests.ts";
@@ -243,7 +244,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       this.#batched.pushOwn(request, effects, task);
       return link.send(request, this, 0);
     }
-    const refusal = databasesRefusal(request, this.#range);
+    const refusal = databasesRefusal(request, this.#range) ?? effects.merged?.refusalOf(request);
     if (refusal !== undefined) return this.refuse(refusal, task);
     const { flush = request, record } = findRecordedFlush(request, codec.transactions) ?? NO_RECORD;
     const databases = flushedBy(flush, this.parts.databases);
@@ -316,6 +317,9 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
   sendBefore<T>(deadline: number | undefined, send: () => T): T {
     const { link, codec, canLock } = this.parts;
     return deadline === undefined || !canLock() ? send() : sendBefore(deadline, link, codec.locksDatabase, send);
+  }
+  refusalOf(write: ClientCommand): Uint8Array | undefined {
+    return mergeRefusalOf(write, this.parts.effects, this.#parser);
   }
   refuse(error: string, task: ExecuteTask): void {
     this.#answerInTurn(this.parts.codec.statusReply(error), task);

@@ -14,6 +14,7 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import type { Clock } from "../../../core/system/clock.ts";
 import { textOf } from "../commands/parsed_commands.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { wholeValueRefusal } from "../effects/merged_writes.ts";
 import { ScriptRun } from "../effects/needs.ts";
 import { unloggedMarks } from "../protocol/datastore_messages.ts";
 import { commandOf } from "../wire/build_request.ts";
@@ -67,6 +68,7 @@ const KEYS_MAX = 1000;
 /** The coordinator sends the prelude instead once it has heard of this node's server. */
 const NEEDS_ENGINE = "TRYAGAIN The script of a restricted user was sent for the embedded engine, but reached a server";
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
+const WHOLE_VALUES = `ERR Dynomite: ${wholeValueRefusal("The commands of this script can't be recorded, so it")}`;
 
 /** Runs a write with a script. Returns false if the script can't change data, and should run as an ordinary write. */
 export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask, deadline?: number): boolean {
@@ -186,17 +188,22 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
     replica.loseTrack(reasonOf(later));
     throw new Error("the changes of a script are unknown");
   };
+  /** A script is also watched if it is unknown, or doesn't parse. Then the server's error says more. */
+  const refuse = async (reason: string) => {
+    const { name } = write.command;
+    refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : reason;
+    if (name !== "eval" && name !== "fcall") return;
+    const probe = name === "eval"
+      ? commandOf("SCRIPT", "LOAD", write.arg(1))
+      : commandOf("FCALL_RO", write.arg(1), "-1");
+    const { bytes, start, end } = await link.ask(probe);
+    refusal = /^-(ERR (?:Error compiling|Function not found).*)/.exec(decode(bytes, start, end))?.[1] ?? refusal;
+  };
   const watch = async () => {
+    if (scripts.mayOverwriteMerged(write)) return await refuse(WHOLE_VALUES);
     const watching = await link.ask(scripts.watchCommand);
     if (replica.refuses(watching)) throw new Error("the server is unavailable");
-    if (watching.kind === ReplyKind.Error) {
-      refusal = scripts.isUnknownHash(write) ? NO_SCRIPT : refusalOf("CLIENT TRACKING", reasonOf(watching));
-      if (write.command.name !== "eval") return;
-      // A script is also watched if it doesn't parse. Then the server's error says more.
-      const { bytes, start, end } = await link.ask(commandOf("SCRIPT", "LOAD", write.arg(1)));
-      refusal = /^-(ERR Error compiling .*)/.exec(decode(bytes, start, end))?.[1] ?? refusal;
-      return;
-    }
+    if (watching.kind === ReplyKind.Error) return await refuse(refusalOf("CLIENT TRACKING", reasonOf(watching)));
     [, reply] = await Promise.all([
       link.ask(unloggedMarks[0]),
       replica.sendBefore(deadline, () => link.run(codec.toServerRequest(write))),

@@ -8,6 +8,7 @@
  */
 import type { KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
+import { LOCKS_DATABASE } from "../../../core/effects/locks.ts";
 import { ByteWriter, decode, decodeLatin1, encode, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { Deque } from "../../../core/lib/deque.ts";
 import { LARGE_BYTES } from "../../../core/lib/large_buffers.ts";
@@ -211,22 +212,35 @@ export class RedisScriptRecorder {
     return hasCommand(this.#table, write, this.#part, hasCaller);
   }
   runOf(write: Request): ScriptRun {
-    if (write.command !== this.#table.transaction) return this.#runOfCommand(write);
+    if (write.command !== this.#table.transaction) return this.#runOfCommand(write, write);
     let run: ScriptRun = ScriptRun.Plain;
     let needsState = false;
     for (let arg = FIRST_COMMAND; arg < write.argCount;) {
       arg = readCommand(this.#table, write, arg, this.#part);
-      run = Math.max(run, this.#runOfCommand(this.#part)) as ScriptRun;
-      if (!isScript(this.#part) && this.#effects.needsOf(this.#part) === Needs.State) needsState = true;
+      run = Math.max(run, this.#runOfCommand(this.#part, write)) as ScriptRun;
+      if (isScript(this.#part) || this.#effects.needsOf(this.#part) !== Needs.State) continue;
+      needsState ||= this.#effects.needsQuery(this.#part) || !this.#usesMergedKey(write);
     }
     // Fall back to watching if another command's effects depend on more than its reply.
     return run === ScriptRun.Recorded && needsState ? ScriptRun.Watched : run;
   }
-  #runOfCommand(write: Request): ScriptRun {
-    if (!isScript(write) || !hasValidKeys(write)) return ScriptRun.Plain;
-    const script = this.#scriptOf(write);
+  /** `write` is the command, or its transaction. */
+  #runOfCommand(command: Request, write: Request): ScriptRun {
+    if (!isScript(command) || !hasValidKeys(command)) return ScriptRun.Plain;
+    const script = this.#scriptOf(command);
     if (script?.facts.isSimple && !script.facts.writes) return ScriptRun.Plain;
-    return script === undefined || script.facts.keys === "hidden" ? ScriptRun.Watched : ScriptRun.Recorded;
+    if (script === undefined || script.facts.keys === "hidden") return ScriptRun.Watched;
+    const isFunction = command.command.name === "fcall";
+    return isFunction && !canRunAsScript(script, this.#usesMergedKey(write)) ? ScriptRun.Watched : ScriptRun.Recorded;
+  }
+  #usesMergedKey(write: Request): boolean {
+    return this.#effects.merged?.usesMergedKey(write) === true;
+  }
+  /** For a write that has to be watched: true if the whole values of merged keys may be logged for it. */
+  mayOverwriteMerged(write: Request): boolean {
+    const onlyReads = isScript(write) && this.#effects.scriptOf(write)?.facts.writes === false;
+    // A part of a cross-shard transaction can't be refused by itself.
+    return !onlyReads && write.database !== LOCKS_DATABASE && this.#usesMergedKey(write);
   }
   /** Returns the write's script. For FCALL, that is the script that substitutes for the function. */
   #scriptOf(write: Request): Script | undefined {
@@ -239,7 +253,8 @@ export class RedisScriptRecorder {
     let library: Script | undefined;
     const isUnchecked = (command: Request) => {
       library = command.command.name === "fcall" ? this.#effects.scriptOf(command) : undefined;
-      return library !== undefined && canRunAsScript(library) && !this.#functions.has(library);
+      return library !== undefined && !this.#functions.has(library) &&
+        canRunAsScript(library, this.#effects.merged !== undefined);
     };
     return hasCommand(this.#table, write, this.#part, isUnchecked) ? library : undefined;
   }
@@ -278,14 +293,11 @@ export class RedisScriptRecorder {
     if (this.#running.length === 1) this.#database = write.database;
     const out = this.#out.clear();
     if (!isTransaction) {
-      this.#writeRecorded(write, 0, isByHash, out);
+      this.#writeRecorded(write, write, 0, isByHash, out);
       return out.finish(write);
     }
-    const part = this.#part;
-    let run = 0;
-    for (let arg = FIRST_COMMAND; arg < write.argCount; run++) {
-      arg = readCommand(this.#table, write, arg, part);
-      if (isScript(part) && hasValidKeys(part)) this.#writeRecorded(part, run, false, out);
+    for (const [run, part] of commandsOf(write, this.#table).entries()) {
+      if (isScript(part) && hasValidKeys(part)) this.#writeRecorded(part, write, run, false, out);
       else out.copy(part);
     }
     return out.finish(write, true);
@@ -315,14 +327,17 @@ export class RedisScriptRecorder {
     this.#originals.add(hash);
     ask(commandOf("SCRIPT", "LOAD", text)).catch(() => this.#originals.delete(hash));
   }
-  #writeRecorded(write: Request, run: number, isByHash: boolean, out: CommandWriter): void {
-    const { text, hash } = this.#recordedOf(write);
+  /** `write` is the script, or its transaction. */
+  #writeRecorded(script: Request, write: Request, run: number, isByHash: boolean, out: CommandWriter): void {
+    const { text, hash } = this.#recordedOf(script);
     out.begin(isByHash ? "EVALSHA" : "EVAL");
     if (isByHash) out.text(hash);
     else out.bytes(text);
-    out.copyArgs(write, 2);
-    if (write.end - write.start < LARGE_BYTES) out.number(run);
-    else out.text([run, ...largeArguments(write)].join(":"));
+    out.copyArgs(script, 2);
+    const marks = this.#effects.merged?.marksOf(script, write);
+    const large = script.end - script.start < LARGE_BYTES ? undefined : largeArguments(script);
+    if (marks === undefined && large === undefined) out.number(run);
+    else out.text([run, ...large ?? []].join(":") + (marks === undefined ? "" : `!${marks}`));
   }
   #recordedOf(write: Request): RecordedScript {
     const script = this.#scriptOf(write)!;

@@ -19,6 +19,7 @@ import { sortArguments } from "../commands/multi_key.ts";
 import { dataOf, keyArgsOf, keysOf, replyOf, textOf, type Word, wordsOf } from "../commands/parsed_commands.ts";
 import { deletionOf, overwrite } from "../effects/key_commands.ts";
 import type { LoggedEffects } from "../effects/logged_effects.ts";
+import { wholeValueRefusal } from "../effects/merged_writes.ts";
 import { Needs } from "../effects/needs.ts";
 import { databasesRefusal } from "../effects/replica_requests.ts";
 import type { RedisExecutor } from "../engine/executor.ts";
@@ -421,6 +422,9 @@ export class ScratchRun implements AllKeys, WriteRecorder {
     const found = this.#effects.decode();
     const names = found.flatMap(({ database, keys }) => keys.map((key) => ({ database, key })));
     const isDerived = found.some(({ readsOtherKeys, keys }) => readsOtherKeys || keys.length > 1);
+    if (isDerived && addsToDestination(write) && names.some((name) => effects.logged.merged?.keys.has(name))) {
+      this.refusal ??= wholeValueRefusal(`${write.command.name.toUpperCase()} over several shards`);
+    }
     // A partial copy must never replace its value.
     if (isDerived || state !== undefined) this.#wantWhole(names.filter((name) => this.#partial.has(textOf(name))));
     const valueOf = ({ database, key }: KeyName) => copyOf(engine.dataset(database), encodeLatin1(key));
@@ -454,6 +458,13 @@ export class ScratchRun implements AllKeys, WriteRecorder {
       return expiresAt === 0 ? overwrite(name, "PERSIST") : overwrite(name, "PEXPIREAT", String(expiresAt));
     }));
   }
+}
+
+/** True if the key that a write stores is also one of its sources. */
+function addsToDestination(write: Request): boolean {
+  const { name } = write.command;
+  const [first, ...others] = keysOf(write).map(textOf);
+  return name === "pfmerge" || ((name === "bitop" || name.endsWith("store")) && others.includes(first!));
 }
 
 function bytesOf(words: Words): Uint8Array[] {

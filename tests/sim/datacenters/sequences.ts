@@ -48,7 +48,8 @@ export class Stream implements Key {
   async write(datacenter: number, random: SeededRandom): Promise<void> {
     const { name, world } = this;
     if (random.below(3) > 0) {
-      await world.call(this.producer ?? datacenter, ["XADD", name, "*", "n", this.#added++]);
+      const { text } = await world.call(this.producer ?? datacenter, ["XADD", name, "*", "n", this.#added]);
+      if (this.producer !== undefined || !text.includes("Another datacenter is adding")) this.#added++;
       return;
     }
     const read = ["XREADGROUP", "GROUP", "g", `c${datacenter}`, "COUNT", 5, "STREAMS", name, ">"];

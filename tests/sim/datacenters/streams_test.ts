@@ -81,7 +81,10 @@ Deno.test("consumers skip nothing after producers in two datacenters, and whole 
     const values = new Set<string>();
     let [added, snapshots] = [0, 0];
     for (let step = 0; step < 100; step++) {
-      for (const client of step < 10 ? clients : [clients[0]!]) await client.call("XADD", "s", "*", "n", added++);
+      for (const client of step < 10 ? clients : [clients[0]!]) {
+        // The second datacenter refuses once it has heard of the first one's entries.
+        if (!(await client.call("XADD", "s", "*", "n", added)).startsWith("-")) added++;
+      }
       for (const i of readers) for (const { value } of await read(clients[i]!, 5)) values.add(value);
       await cluster.clock.run(step < 10 ? 10 : 200);
       if (step === 40) snapshots = countSnapshots(cluster);

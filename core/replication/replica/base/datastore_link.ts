@@ -105,6 +105,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   expiredPart(removal: Effect, wallMs: number): readonly Effect[] | undefined {
     return this.#datastore.expiredPart?.(removal, wallMs);
   }
+  refusalOf(write: ClientCommand): Uint8Array | undefined {
+    return this.#datastore.refusalOf?.(write);
+  }
   get largeValues(): LargeValues | undefined {
     return this.#datastore.largeValues;
   }

@@ -9,17 +9,22 @@
  * at most one of them. Until then, a group doesn't follow the reads of other datacenters, so each value skips nothing,
  * whichever wins.
  *
+ * To keep that rare, a datacenter refuses additions once it knows that another one is adding entries. So two add entries
+ * only until they hear of each other.
+ *
  * Like the index that it belongs to, this is a cache of the log.
  */
 import { EffectKind, type EntryId } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { PartCodec } from "../../../effects/parts.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
-import { isNewer, type KeyChanges, type Time, timeOf } from "../../log/key_changes.ts";
+import { toKeyName } from "../../log/entry_log.ts";
+import { wallTimeOf } from "../../log/hybrid_clock.ts";
+import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import { isSnapshot, namesOf, versionOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { VersionVector } from "../../log/version_vector.ts";
-import type { KeyIndex } from "./key_index.ts";
+import { type KeyIndex, SKEW, SKEW_MS } from "./key_index.ts";
 import { adoptedIn, isRequest } from "./ranks.ts";
 
 const SNAPSHOTS_MAX = 8;
@@ -104,6 +109,17 @@ export class AppendOrder {
   hasOtherSource(datacenter: number): boolean {
     return this.#sources.size > (this.#sources.has(datacenter) ? 1 : 0);
   }
+  /**
+   * True if another datacenter has added an entry after the wall time `since`. Of two that have added entries at about the same time,
+   * the first in the order of their numbers counts as the producer.
+   */
+  hasOtherProducer(datacenter: number, since: number): boolean {
+    const own = this.#appends.get(datacenter)?.time.timestamp ?? -Infinity;
+    return this.#appends.entries().some(([other, { time: { timestamp } }]) => {
+      const yields = other > datacenter && own > timestamp - SKEW;
+      return other !== datacenter && wallTimeOf(timestamp) > since && !yields;
+    });
+  }
   /** The last append of each other datacenter. */
   appendsOfOthers(datacenter: number): Append[] {
     return [...this.#appends].flatMap(([other, append]) => other === datacenter ? [] : append);
@@ -134,6 +150,15 @@ export class AppendOrders {
   find(name: string): AppendOrder | undefined {
     const changes = this.index.pinned(name);
     return changes && this.#orders.get(changes);
+  }
+  /** True if another datacenter has added to the key's current value within `SKEW_MS`. */
+  hasOtherProducer(name: string, datacenter: number, wallMs: number): boolean {
+    if (this.find(name) === undefined) return false;
+    const { index } = this;
+    if (!index.isBehind) index.advance();
+    const replaced = newer(index.get(name)?.overwritten ?? NEVER, index.flushes.of(toKeyName(name).database));
+    const since = Math.max(wallTimeOf(replaced.timestamp), wallMs - SKEW_MS);
+    return this.find(name)?.hasOtherProducer(datacenter, since) === true;
   }
   /** Returns the order of a key's logged entries, and of the entries `unlogged`. */
   of(name: string, unlogged: readonly Entry[] = []): AppendOrder {

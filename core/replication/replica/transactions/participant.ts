@@ -437,9 +437,12 @@ export class Participant {
     if (request.command.kind === CommandKind.Lock) return this.#replyToLock(from, request, refusal);
     if (refusal !== undefined) return reply(refusal);
     const hasCommands = request.command.end > request.command.start;
-    if (hasCommands && part!.timesError === undefined) return this.#primary.run(from, request);
+    // After the commit, it is too late for an error.
+    const isPrepared = hasCommands && kind === StepKind.Prepare;
+    const error = part!.timesError ?? (isPrepared ? this.#replica.datastore.refusalOf(request.command) : undefined);
+    if (hasCommands && error === undefined) return this.#primary.run(from, request);
     this.#remove(part!);
-    if (hasCommands) return this.#primary.reply(from, request, part!.timesError!, false);
+    if (hasCommands) return this.#primary.reply(from, request, error!, false);
     // The transaction writes nothing in this shard. It only needs confirmation that the keys which it has read here
     // have neither changed nor expired.
     reply(part!.isSmall && part!.times.first <= (part!.at ?? this.#wall) ? Answer.Absent : Answer.Done);
