@@ -2,6 +2,7 @@
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { commandsFor, forms } from "../support/examples/later_streams.ts";
 import { racks, show, SimCluster } from "../support/sim_cluster.ts";
+import { callAll, testInRegions } from "./homes/regions.ts";
 
 const REMEDY = "dynomite home PREFIX DATACENTER";
 const LATER = Date.UTC(2100, 0);
@@ -145,4 +146,12 @@ Deno.test("a server refuses the writes to merged keys that it could only send as
   assertMatch(await call("FCALL", "missing", 1, "k"), /^-ERR Function not found/);
   assertMatch(await call("EVALSHA", "0".repeat(40), 1, "k"), /^-NOSCRIPT/);
   assertMatch(await call("EVAL", "return (", 1, "k"), /^-ERR Error compiling/);
+});
+
+testInRegions("keys with a home refuse none of these writes", { nodes: { eu: 2, us: 1 }, flags: { copies: "1" } }, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+  await world.mustHome(eu, "all", "eu");
+  assertEquals(await callAll(us, "XADD s 1-0 n a", "XADD s MINID ~ 2 2-0 n b", "XLEN s"), ["1-0", "2-0", "2"]);
+  await world.mustHome(eu, "all", "us");
+  assertEquals(await callAll(us, "XADD s 3-0 n c", ["PFMERGE", "all", ...OTHER_SHARDS]), ["3-0", "OK"]);
 });

@@ -63,22 +63,28 @@ for (const replication of ["ordered", "leaderless"] as const) {
   });
 }
 
-for (const hasRedis of [false, true]) {
-  Deno.test(`a repair keeps the concurrent writes of another datacenter (${hasRedis ? "Redis" : "embedded"})`, async () => {
+const repairs = {
+  "verify --repair": (cluster: SimCluster) => verify(cluster, 0, true),
+  async "the automatic repair"({ nodes, clock }: SimCluster) {
+    const { autoRepair } = nodes[0]!.running.node;
+    autoRepair.request("a test");
+    await clock.until(() => !autoRepair.isPending, 60_000);
+  },
+};
+for (const [name, hasRedis] of [["verify --repair", false], ["verify --repair", true], ["the automatic repair", false]] as const) {
+  Deno.test(`${name} keeps the concurrent writes of another datacenter (${hasRedis ? "Redis" : "embedded"})`, async () => {
     const options = { delayMs: 1, remoteDelayMs: 50, splitsOnceIn: 0, hasRedis };
     await using cluster = await SimCluster.start([...racks(2), ...racks(2, 1, "dc2")], options);
     await cluster.ready();
     // No write hides this difference, so the key is repaired while it changes.
-    for (const node of [1, 3]) await cluster.engine(node, "HSET", "hash", "stale", `${node}`);
+    for (const node of [0, 1, 2, 3]) await cluster.engine(node, "HSET", "hash", "stale", `${node}`);
     const client = await cluster.connect(2);
     let count = 0;
     const stop = cluster.clock.every(45, () => client.send([["HSET", "hash", `field${count++}`, 1]]));
-    await verify(cluster, 0, true);
+    await repairs[name](cluster);
     stop();
     await cluster.clock.run(1000);
-    const fields = Array.from({ length: count }, (_, i) => `field${i}`);
-    const lacking = (await cluster.engines("HMGET", "hash", ...fields)).map((found) => found.split("nil").length - 1);
-    assertEquals(lacking, [0, 0, 0, 0]);
+    assertEquals(await cluster.engines("HLEN", "hash"), Array(4).fill(`${1 + count}`));
     assertEquals((await verify(cluster, 0)).differentKeys, 0);
   });
 }
