@@ -71,6 +71,43 @@ for (const hasRedis of [false, true]) {
     assertEquals(wrong, []);
   });
 
+  Deno.test(`a cross-shard transaction keeps another datacenter's expiry times (${store})`, async () => {
+    await using cluster = await start(hasRedis, 2);
+    const here = await cluster.connect(0);
+    const keys = OTHER_SHARDS.flatMap((key) => [key, `${key} renewed`, `${key} set`]);
+    const timeOf = (key: string) => LATER + (key.endsWith("renewed") ? 1 : key.endsWith("set") ? 2 : 0);
+    for (const key of keys) await here.call("SET", key, 0, "PXAT", LATER);
+    await apart(cluster, async () => {
+      for (const key of OTHER_SHARDS) await cluster.call(2, "PEXPIREAT", `${key} renewed`, LATER + 1);
+      const renewals = OTHER_SHARDS.map((key) => ["PEXPIREAT", `${key} set`, LATER + 2]);
+      await here.pipeline([["MULTI"], ...keys.map((key) => ["INCR", key]), ...renewals, ["EXEC"]]);
+    });
+    for (const client of [here, await cluster.connect(2)]) {
+      const times = await client.pipeline(keys.map((key) => ["PEXPIRETIME", key]));
+      assertEquals(times.map(({ text }) => Number(text)), keys.map(timeOf));
+    }
+  });
+
+  Deno.test(`datacenters agree on an expiry time that changes while its key is prepared (${store})`, async () => {
+    await using cluster = await start(hasRedis, 2);
+    const [here, there] = [await cluster.connect(0), await cluster.connect(2)];
+    const keysAt = (ms: number) => OTHER_SHARDS.map((key) => `${key} ${ms}`);
+    const delays = [...Array(12).keys()];
+    for (const key of delays.flatMap(keysAt)) await here.call("SET", key, 0, "PXAT", LATER);
+    for (const ms of delays) {
+      await cluster.clock.run(100);
+      here.send([["MULTI"], ...keysAt(ms).map((key) => ["INCR", key]), ["EXEC"]]);
+      await cluster.clock.run(ms);
+      there.send(keysAt(ms).map((key, i) => i % 2 === 0 ? ["PEXPIREAT", key, LATER + 1] : ["SET", key, 5]));
+    }
+    await cluster.clock.run(6000);
+    const timesAt = async (node: number) =>
+      (await (await cluster.connect(node)).pipeline(delays.flatMap(keysAt).map((key) => ["PEXPIRETIME", key]))).map(
+        show,
+      );
+    assertEquals(await timesAt(0), await timesAt(2));
+  });
+
   Deno.test(`a stream takes entries from one datacenter at a time (${store})`, async () => {
     await using cluster = await start(hasRedis, 2);
     const [here, there] = [await cluster.connect(0), await cluster.connect(2)];
@@ -148,10 +185,14 @@ Deno.test("a server refuses the writes to merged keys that it could only send as
   assertMatch(await call("EVAL", "return (", 1, "k"), /^-ERR Error compiling/);
 });
 
-testInRegions("keys with a home refuse none of these writes", { nodes: { eu: 2, us: 1 }, flags: { copies: "1" } }, async (world) => {
-  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
-  await world.mustHome(eu, "all", "eu");
-  assertEquals(await callAll(us, "XADD s 1-0 n a", "XADD s MINID ~ 2 2-0 n b", "XLEN s"), ["1-0", "2-0", "2"]);
-  await world.mustHome(eu, "all", "us");
-  assertEquals(await callAll(us, "XADD s 3-0 n c", ["PFMERGE", "all", ...OTHER_SHARDS]), ["3-0", "OK"]);
-});
+testInRegions(
+  "keys with a home refuse none of these writes",
+  { nodes: { eu: 2, us: 1 }, flags: { copies: "1" } },
+  async (world) => {
+    const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+    await world.mustHome(eu, "all", "eu");
+    assertEquals(await callAll(us, "XADD s 1-0 n a", "XADD s MINID ~ 2 2-0 n b", "XLEN s"), ["1-0", "2-0", "2"]);
+    await world.mustHome(eu, "all", "us");
+    assertEquals(await callAll(us, "XADD s 3-0 n c", ["PFMERGE", "all", ...OTHER_SHARDS]), ["3-0", "OK"]);
+  },
+);

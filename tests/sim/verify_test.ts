@@ -71,7 +71,12 @@ const repairs = {
     await clock.until(() => !autoRepair.isPending, 60_000);
   },
 };
-for (const [name, hasRedis] of [["verify --repair", false], ["verify --repair", true], ["the automatic repair", false]] as const) {
+for (
+  const [name, hasRedis] of [["verify --repair", false], ["verify --repair", true], [
+    "the automatic repair",
+    false,
+  ]] as const
+) {
   Deno.test(`${name} keeps the concurrent writes of another datacenter (${hasRedis ? "Redis" : "embedded"})`, async () => {
     const options = { delayMs: 1, remoteDelayMs: 50, splitsOnceIn: 0, hasRedis };
     await using cluster = await SimCluster.start([...racks(2), ...racks(2, 1, "dc2")], options);

@@ -6,10 +6,17 @@
  *     Prepare, Commit   run only if none of these keys has expired since; otherwise the transaction is retried
  *     Prepare           removes the expiry times from the keys, and saves them in the transaction record
  *     Finish, Abort     restore them. A key whose time has passed lives just long enough for the commands
+ *
+ * No client has asked for these changes, so they are only operations of their entries. As effects, they would win against
+ * another datacenter's concurrent change of the time.
  */
-import type { KeyName } from "../../../effects/effect.ts";
+import { type Effect, EffectKind, type KeyName } from "../../../effects/effect.ts";
 import type { ExpiringKey } from "../../../effects/locks.ts";
-import { nameOf } from "../../log/entry_log.ts";
+import { type EntryLog, nameOf } from "../../log/entry_log.ts";
+import { namesOf } from "../../log/merge.ts";
+
+/** Searching more entries would stall the primary. */
+const SEARCHED_MAX = 10_000;
 
 /** The expiry times that a transaction has read in one shard. */
 export class ExpiryTimes {
@@ -57,4 +64,29 @@ export function planRestore(keys: readonly ExpiringKey[], now: number, marginMs:
     deadline: first && Math.max(first, earliest) - marginMs,
     extendedMs: first !== undefined && first < earliest ? 2 * marginMs + 1 : 0,
   };
+}
+
+/**
+ * The keys whose restored times other datacenters don't need. They do if a key's time was replaced or its value sent
+ * after `preparedAt`, because they would then end up with another time than this one.
+ */
+export function findUndisturbed(keys: readonly KeyName[], log: EntryLog, preparedAt: number): Set<string> {
+  if (preparedAt < Math.max(log.after, log.end - SEARCHED_MAX)) return new Set();
+  const names = new Set(keys.map(({ database, key }) => nameOf(database, key)));
+  const disturbs = (effect: Effect) =>
+    effect.kind === EffectKind.Expiry || effect.kind === EffectKind.Overwrite || effect.kind === EffectKind.Exact ||
+    effect.readsOtherKeys || effect.keys.length === 0;
+  for (const { effects, operations } of log.changesOf(names, preparedAt)) {
+    for (const effect of [...effects, ...operations].filter(disturbs)) {
+      if (effect.keys.length === 0) names.clear();
+      for (const name of namesOf(effect)) names.delete(name);
+    }
+  }
+  return names;
+}
+
+/** Leaves out the first change to the expiry time of each of these keys. */
+export function withoutTimes(effects: readonly Effect[], names: ReadonlySet<string>): Effect[] {
+  const left = new Set(names);
+  return effects.filter((effect) => effect.kind !== EffectKind.Expiry || !left.delete(namesOf(effect)[0]!));
 }

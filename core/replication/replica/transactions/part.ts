@@ -70,6 +70,8 @@ export class Part {
   /** True if the datastore refused a step for lack of space that may exceed the limit (`Participant.mustRepeat`). */
   lacksRoom = false;
 
+  /** The position of its `Prepare`; undefined if an earlier primary has logged that. */
+  preparedAt: number | undefined;
   /** The Unix time in ms as at which the datastore runs its steps; undefined if it uses its clock. */
   at: number | undefined;
 

@@ -34,6 +34,7 @@ import type { SharedReplica } from "../base/shared.ts";
 import { BatchedRequest, keepRequest } from "../../messages/batched_request.ts";
 import { ALL, KeyLocks, type Names, type Waiter } from "./key_locks.ts";
 import { Part, type PartState, readRecord } from "./part.ts";
+import { findUndisturbed } from "./expiry_times.ts";
 import { FinishReplies } from "./finish_replies.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { writeOfStep } from "./step_writes.ts";
@@ -581,6 +582,21 @@ export class Participant {
     if (part?.lacksRoom !== false || reply.kind !== ReplyKind.Error) return false;
     return part.lacksRoom = codec.isTemporary(reply.copyBytes()) && (endsPart || !codec.mayAddData(command));
   }
+  /**
+   * To be called before `executed`. Returns the keys whose expiry times the step has suspended or restored only for this
+   * datacenter (expiry_times.ts). `copiedAt` is the end of the log when a resync last read values for another one.
+   */
+  localTimesOf({ command }: LogRequest, copiedAt: number): ReadonlySet<string> | undefined {
+    const { log, replicaSet } = this.#replica;
+    const part = this.#parts.get(command.step!.transaction);
+    if (part === undefined || replicaSet.remote.length === 0) return undefined;
+    const { state, next, preparedAt } = part;
+    const record = state.type === "locked" ? next : state;
+    if (record?.type !== "prepared" || !record.times?.length) return undefined;
+    if (state.type === "locked") return new Set(namesOf(record.times));
+    const mayBeCopied = preparedAt === undefined || copiedAt >= preparedAt;
+    return mayBeCopied || part.extendedMs > 0 ? undefined : findUndisturbed(record.times, log, preparedAt);
+  }
   /** Called when the datastore has executed a step. Returns the reply, or undefined if the request blocks. */
   executed({ command }: LogRequest, reply: Reply): Reply | undefined {
     const { kind, transaction } = command.step!;
@@ -612,6 +628,7 @@ export class Participant {
     const { node } = this.#replica;
     assert(part.next === undefined || part.state.type === "locked", "only a locked part is prepared or committed");
     if (part.next === undefined && part.extendedMs === 0) return this.#remove(part);
+    if (part.next?.type === "prepared") part.preparedAt = this.#replica.log.end + 1;
     part.state = part.next ?? { type: "locked", from: node.self, ticket: undefined };
     part.since = node.now;
     if (part.state.type === "committed") this.#unlock(part);
