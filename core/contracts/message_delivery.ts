@@ -27,6 +27,13 @@ export interface MessageIntake {
   sendToGuests(message: Request): void;
   /** Resolves when the healthy nodes have delivered all messages that any of them has sent. */
   drain(): Promise<void>;
+  /** True if there are other datacenters, and messages keep their order on the way there. */
+  readonly ordersDatacenters: boolean;
+  /**
+   * To be called, if so, before a write that may publish. Its messages then follow those that are still in transit. If it
+   * `hasOwnMessages`, and not just keyspace events, they also follow this node's writes, and that holds at any home.
+   */
+  precedeWrite(hasOwnMessages: boolean): void;
   /** True if the messages of a transaction should be executed with its writes, and so take their order. */
   readonly ordersWrites: boolean;
 }

@@ -45,7 +45,7 @@ type OrderedClient = Pick<Client, "replies" | "session" | "watchedKeys">;
 /** What the order needs of its node. */
 export interface OrderingNode {
   readonly sampler?: PipelineSampler | undefined;
-  readonly pubsub?: Pick<PubSub, "hasKeyspaceEvents"> & { isSubscriber(client: object): boolean };
+  readonly pubsub?: Pick<PubSub, "hasKeyspaceEvents" | "intake"> & { isSubscriber(client: object): boolean };
   /** Undefined while no key has a home. */
   homes?(): { routeOf(request: Request, client: OrderedClient): string | undefined | Failure } | undefined;
 }
@@ -93,7 +93,7 @@ export class RequestOrder {
       (mayRunAtCoordinator || (command.namesDatabases && command.routing === Routing.Owner)) &&
       this.#planner.runsAtCoordinator(request, cluster)
     ) return true;
-    if (order.hasMessage && command.access === Access.Write && this.#mayPublish(request)) return true;
+    if (order.hasMessage && command.access === Access.Write && this.#waitsForMessage(request, order)) return true;
     if (command.scripts === "run" && order.hasWrite && this.#mayPassWrite(request, client, cluster)) {
       if (this.#protocol.pubsub!.mayPublish(request)) return true;
     }
@@ -141,9 +141,28 @@ export class RequestOrder {
     const isDeferred = !session.localOnly && canDefer(write) && this.#planner.isAtomic(write, session);
     return !isDeferred && order.hasWrite && this.#routeOf(write, client).writesElsewhere(this.#ownerOf(write, cluster));
   }
-  #mayPublish(write: Request): boolean {
-    return this.#node.pubsub?.hasKeyspaceEvents === true ||
-      (write.command.scripts === "run" && this.#protocol.pubsub!.mayPublish(write));
+  /** With several datacenters, a message can take long, so the write only waits until it is sent (`#precede`). */
+  #waitsForMessage(write: Request, order: PendingOrder): boolean {
+    const { pubsub } = this.#node;
+    const publishes = this.#isPublishingScript(write);
+    if (!publishes && pubsub?.hasKeyspaceEvents !== true) return false;
+    if (pubsub?.intake?.ordersDatacenters !== true) return true;
+    // A keyspace event isn't worth a wait for another datacenter.
+    return order.hasHeld && (publishes || !order.writesBesides(undefined));
+  }
+  #isPublishingScript(request: Request): boolean {
+    return request.command.scripts === "run" && this.#protocol.pubsub!.mayPublish(request);
+  }
+  /** Names the dependencies of the messages that a request may put into a log. */
+  #precede(request: Request, { replies: { order }, session }: Pick<Client, "replies" | "session">): void {
+    const { command } = request;
+    const { pubsub } = this.#node;
+    const raisesEvents = command.access === Access.Write && order.hasMessage && pubsub?.hasKeyspaceEvents === true;
+    const isQueuedMessage = session.localOnly && command.publishesTo !== undefined;
+    if (!raisesEvents && !isQueuedMessage && command.scripts !== "run") return;
+    if (pubsub?.intake?.ordersDatacenters !== true) return;
+    const hasOwnMessages = isQueuedMessage || this.#isPublishingScript(request);
+    if (hasOwnMessages || raisesEvents) pubsub.intake.precedeWrite(hasOwnMessages);
   }
   #usesKeyOfRead(request: Request, order: PendingOrder): boolean {
     if (mayUseAnyKey(request)) return true;
@@ -182,6 +201,7 @@ export class RequestOrder {
       request.followsWrite = order.hasWrite || (cluster.readsAtPrimaries !== undefined && !isRemote);
       request.isRecorded = order.records(isWrite);
       request.precedence = order.begin(isPlainRead(request));
+      if (cluster.topology.remoteRacks.length > 0) this.#precede(request, client);
     }
     if (!isWrite) return;
     if (request.scope === Scope.Ring) this.#node.sampler?.onWrite(request, order);

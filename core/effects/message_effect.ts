@@ -3,6 +3,16 @@ import { type Effect, EffectKind } from "./effect.ts";
 /** An effect without keys would count as a change of all keys, which aborts each WATCH and restarts each resync. */
 const KEYS: readonly string[] = ["dynomite:message"];
 
+const SHARED_KEYS: readonly string[] = ["dynomite:shared"];
+
+/** Like a local message, which merging ignores, but other datacenters get it: a keyspace event, or dependencies. */
+export function sharedMessage(bytes: Uint8Array): Effect {
+  return { kind: EffectKind.Exact, bytes, database: 0, keys: SHARED_KEYS, elements: [], readsOtherKeys: false };
+}
+export function isSharedMessage({ kind, keys }: Effect): boolean {
+  return kind === EffectKind.Exact && keys[0] === SHARED_KEYS[0];
+}
+
 /** A message in a log entry. It changes no data. If it `isLocal`, other datacenters don't get it. */
 export function messageEffect(bytes: Uint8Array, database: number, isLocal: boolean): Effect {
   const kind = isLocal ? EffectKind.Exact : EffectKind.Other;

@@ -14,7 +14,7 @@
  *     any write                                     a script that publishes, if keys have several owners or homes
  *     any write, with `atomic_commands`             a write for another owner in the same datacenter
  *     MGET a b that is validated                    any other kind of request for a or b
- *     PUBLISH                                       a write that may publish, and SUBSCRIBE
+ *     PUBLISH                                       SUBSCRIBE; a write that may publish, at least while it is held
  *     any write, with `strict_order`                the same at every level, and a transaction
  *     any request                                   one that may use keys which it doesn't name, if keys have several owners
  *     a script that may use undeclared keys         all that can't share its queue, if keys have several owners

@@ -321,6 +321,7 @@ export class RandomMessages {
     }),
     reply: () => ({
       type: "reply",
+      ownEntry: this.optional(this.entryId),
       id: this.requestId(),
       attempt: this.integer(),
       outcome: this.outcome(),
@@ -336,6 +337,7 @@ export class RandomMessages {
     }),
     replies: () => ({
       type: "replies",
+      ownEntry: this.optional(this.entryId),
       origin: this.integer(),
       entry: this.optional(this.entryId),
       missingVote: this.optional(this.entryId),

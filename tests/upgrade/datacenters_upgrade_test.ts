@@ -62,6 +62,21 @@ class Races {
   }
 }
 
+/** Each node's messages reach all nodes, although only some of them know the dependencies between datacenters. */
+async function exchangeMessages(nodes: readonly Machine[]): Promise<void> {
+  using stack = new DisposableStack();
+  const subscribers = await Promise.all(nodes.map(async (node) => stack.use(await node.connect())));
+  for (const subscriber of subscribers) await subscriber.call("SUBSCRIBE", "news");
+  for (const node of nodes) {
+    using client = await node.connect();
+    await client.pipeline([["INCR", "published"], ["PUBLISH", "news", node.name]]);
+    await client.pipeline([["MULTI"], ["INCR", "published"], ["PUBLISH", "news", node.name], ["EXEC"]]);
+    for (const subscriber of subscribers) {
+      assertEquals((await subscriber.replies(2)).map(({ items }) => items![2]!.text), [node.name, node.name]);
+    }
+  }
+}
+
 /** The datacenter that is upgraded first. Each turn has both orders and both datastores. */
 const cases = [["dc2", "files"], ["dc2", "Redis"], ["dc1", "Redis"], ["dc1", "files"]] as const;
 
@@ -105,6 +120,7 @@ for (const [first, datastore] of halfInTurn("datacenters", cases)) {
       };
       await load.progress();
       for (const node of early) await restart(node);
+      await exchangeMessages(network.nodes);
 
       let heal = await network.cut(dc1, dc2);
       for (const races of mixed) await races.write();
@@ -120,6 +136,7 @@ for (const [first, datastore] of halfInTurn("datacenters", cases)) {
       await restart(early[2]);
       await until("the upgrade is finished", async () => (await dc1[0].run("finish-upgrade")).code === 0);
       for (const node of network.nodes) await node.says("the cluster version is 0.8");
+      await exchangeMessages(network.nodes);
       await load.progress();
 
       heal = await network.cut(dc1, dc2);

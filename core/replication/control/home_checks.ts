@@ -1,6 +1,6 @@
 /** Decides which requests the primaries of this node may run, by the rules for homes. */
 import { awayKeysBy } from "../../contracts/away_keys.ts";
-import type { HomeRule, HomeTable } from "../../contracts/homes.ts";
+import { type HomeRule, type HomeTable, isDatacenter } from "../../contracts/homes.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
@@ -20,6 +20,7 @@ export interface HomeCheckParts {
 }
 
 export class HomeChecks implements HomeHost {
+  readonly coversAllKeys: boolean;
   readonly #table: HomeTable;
   readonly #parts: HomeCheckParts;
   readonly #finder: HomeFinder;
@@ -28,6 +29,8 @@ export class HomeChecks implements HomeHost {
 
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
+    this.coversAllKeys = table.rules.some(({ keys }) => keys.type === "all") &&
+      table.rules.every(({ home, isMoving }) => isDatacenter(home) && !isMoving);
     this.#awayFrom = awayKeysBy(table);
     this.#parts = parts;
     this.#finder = new HomeFinder(parts.protocol);

@@ -10,6 +10,7 @@
  */
 import { type Effect, EffectKind, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
+import { isSharedMessage } from "../../effects/message_effect.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 import { VersionVector } from "./version_vector.ts";
@@ -137,7 +138,8 @@ export function snapshotsOf({ effects }: Entry): readonly Effect[] {
 }
 /** The effects of an entry that are replicated to other datacenters. */
 export function effectsForOthers(effects: readonly Effect[]): readonly Effect[] {
-  return effects.some(isSnapshot) ? effects : withoutExact(effects);
+  const isLocal = (effect: Effect) => effect.kind === EffectKind.Exact && !isSharedMessage(effect);
+  return effects.some(isLocal) && !effects.some(isSnapshot) ? effects.filter((effect) => !isLocal(effect)) : effects;
 }
 /** FLUSHALL, FLUSHDB and SWAPDB name no keys. */
 export function changesAllKeys({ keys }: Effect): boolean {

@@ -4,6 +4,7 @@
  * does after a reply happens on a node that knows the messages of that reply.
  */
 import type { EntryId } from "../../effects/effect.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
 import type { Dependency } from "./packets.ts";
 
 /** By then, each node has the message or has disconnected its subscribers. */
@@ -36,8 +37,9 @@ export class Dependencies {
   }
 }
 
-function keyOf({ source, receiver }: Dependency): string {
-  return `${source} ${receiver}`;
+/** A log has the entries of each datacenter in their order, but not those of different ones. */
+export function keyOf({ source, receiver, epoch }: Dependency): string {
+  return `${source} ${receiver} ${datacenterOf(epoch)}`;
 }
 
 export function isAfter(a: EntryId, b: EntryId): boolean {

@@ -67,11 +67,12 @@ export const requests: CodecOf<"requests"> = {
 };
 
 export const replies: CodecOf<"replies"> = {
-  write({ origin, entry, missingVote, replies }, out) {
+  write({ origin, entry, missingVote, replies, ownEntry }, out) {
     integer.write(origin, out);
     optionalId.write(entry, out);
     optionalId.write(missingVote, out);
     byteRange.write(replies, out);
+    if (ownEntry !== undefined) entryId.write(ownEntry, out);
   },
   read: (input) => ({
     type: "replies",
@@ -79,5 +80,6 @@ export const replies: CodecOf<"replies"> = {
     entry: optionalId.read(input),
     missingVote: optionalId.read(input),
     replies: byteRange.read(input),
+    ownEntry: input.offset < input.end ? entryId.read(input) : undefined,
   }),
 };

@@ -31,8 +31,8 @@ import {
   writeValueMessage,
 } from "./message_codec.ts";
 import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
-import { Dependencies } from "./dependencies.ts";
-import type { Dependency, Packet } from "./packets.ts";
+import { Dependencies, DEPENDENCY_MS } from "./dependencies.ts";
+import { ALL_NODES, type Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts, type Staging } from "./staged_values.ts";
 import { SteppedReplies, type SteppedRepliesParts } from "./stepped_replies.ts";
 import type { CutMessage, ValueBytes } from "./value_cuts.ts";
@@ -143,6 +143,10 @@ const STATELESS: ReadonlySet<(Message | NodeMessage)["type"]> = new Set(
   ] as const,
 );
 
+const REQUESTS: ReadonlySet<Message["type"]> = new Set(
+  ["request", "requests", "retry", "recorded", "detailed"] as const,
+);
+
 /** A process that has been silent for this long no longer keeps another from connecting in its place. */
 const ENDED_MS = 10_000;
 
@@ -165,6 +169,13 @@ class PeerState {
   heardAt = -Infinity;
   /** The `Dependencies.version` that the current connection has carried. */
   dependenciesVersion = 0;
+  // For a peer in another datacenter, which gets dependencies only for the requests that publish at a home:
+  /** The count of `LogLinks.shareWithHomes` that the current connection has carried. */
+  homeShares = 0;
+  /** The last `Dependencies.version` that has preceded a reply. */
+  repliedVersion = 0;
+  /** Until then, its requests may be ones that publish. */
+  publishesUntil = -Infinity;
   /** The `LogLinks.setPreamble` that the current connection has carried. */
   preamble: string | undefined;
   /** The last announcement that was sent after the handshake of the current connection. */
@@ -188,6 +199,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   readonly #written: PeerState[] = [];
   readonly #cutAppends = new WeakMap<Message, CutMessage>();
   #connections = 0;
+  #homeShares = 0;
   #isScheduled = false;
   /** The announcement as of the last successful commit. */
   #committed: Announcement | undefined;
@@ -286,7 +298,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       this.#written.push(peer);
     }
     this.scheduleFlush();
-    if (peer.dependenciesVersion !== this.dependencies.version) this.#writeDependencies(peer, link);
+    if (peer.dependenciesVersion !== this.dependencies.version && !peer.isRemote) this.#writeDependencies(peer, link);
     if (peer.preamble !== this.#preamble) {
       writeNodeMessage({ type: "state", text: peer.preamble = this.#preamble! }, link.payload);
     }
@@ -297,18 +309,32 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     this.#preamble = text;
     for (const peer of this.#peers) this.#use(peer);
   }
-  /** Other datacenters order their messages themselves. */
   #writeDependencies(peer: PeerState, link: PeerLink): void {
-    if (!peer.isRemote) {
-      writeNodeMessage(
-        { type: "dependencies", dependencies: this.dependencies.since(peer.dependenciesVersion) },
-        link.payload,
-      );
-    }
+    const dependencies = this.dependencies.since(peer.dependenciesVersion);
+    writeNodeMessage({ type: "dependencies", dependencies }, link.payload);
     peer.dependenciesVersion = this.dependencies.version;
   }
-  addDependencies(peer: number, dependencies: readonly Dependency[]): void {
-    if (!this.#peers[peer]!.isRemote) { for (const dependency of dependencies) this.dependencies.add(dependency); }
+  /** A request that may publish follows the coordinator's dependencies, and its reply follows the home's messages. */
+  #writeRemoteDependencies(peer: PeerState, link: PeerLink, type: Message["type"]): void {
+    if (peer.homeShares !== this.#homeShares && REQUESTS.has(type)) {
+      peer.homeShares = this.#homeShares;
+      return this.#writeDependencies(peer, link);
+    }
+    if (peer.repliedVersion === this.dependencies.version || peer.heardAt > peer.publishesUntil) return;
+    if (type !== "reply" && type !== "replies") return;
+    const dependencies = this.dependencies.since(peer.repliedVersion).filter(({ receiver }) => receiver === ALL_NODES);
+    peer.repliedVersion = this.dependencies.version;
+    if (dependencies.length === 0) return;
+    writeNodeMessage({ type: "dependencies", dependencies, precedeReply: true }, link.payload);
+  }
+  addDependencies(peer: number, { dependencies, precedeReply }: NodeMessage & { type: "dependencies" }): void {
+    const state = this.#peers[peer]!;
+    if (precedeReply !== true) state.publishesUntil = state.heardAt + DEPENDENCY_MS / 2;
+    for (const dependency of dependencies) this.dependencies.add(dependency);
+  }
+  /** Makes the dependencies precede the next request to each node of another datacenter. */
+  shareWithHomes(): void {
+    this.#homeShares++;
   }
   shareDependencies(): void {
     for (const peer of this.#peers) if (!peer.isRemote) this.#use(peer);
@@ -322,8 +348,11 @@ export class LogLinks implements RunningLogsLinks, Flushable {
 
   send(peer: number, replicaSet: number, message: Message): void {
     if (this.isUnwritten && !STATELESS.has(message.type)) return;
-    const link = this.#use(this.#peers[peer]!);
-    if (link === undefined || (message.type === "reply" && this.stepped.take(peer, replicaSet, message))) return;
+    const state = this.#peers[peer]!;
+    const link = this.#use(state);
+    if (link === undefined) return;
+    if (state.isRemote) this.#writeRemoteDependencies(state, link, message.type);
+    if (message.type === "reply" && this.stepped.take(peer, replicaSet, message)) return;
     const values = this.staged.isEmpty ? undefined : this.staged.heldBy(peer);
     if (values === undefined || values.length === 0) writeMessage(replicaSet, message, link.payload);
     else this.#writeCut(replicaSet, message, values, link.payload);
@@ -400,7 +429,7 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
-    this.#peers[peer]!.dependenciesVersion = 0;
+    Object.assign(this.#peers[peer]!, { dependenciesVersion: 0, homeShares: 0, repliedVersion: 0 });
     this.#peers[peer]!.preamble = undefined;
     this.staged.opened(peer);
     this.stepped.opened(peer);

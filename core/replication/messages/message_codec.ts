@@ -143,7 +143,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   abridged: { repeats: list(integer), value: announcement },
   misdirected: { location: latin1 },
   packet: { packet },
-  dependencies: { dependencies },
+  dependencies: { dependencies, precedeReply: added(flag) },
   value: { message: valueMessage },
   state: { text },
 });
@@ -192,7 +192,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   },
   request: attempt,
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },
-  reply: { id: requestId, attempt: integer, outcome, primary: optional(integer) },
+  reply: { id: requestId, attempt: integer, outcome, primary: optional(integer), ownEntry: added(entryId) },
   append: () => frequent.append,
   ack: () => frequent.ack,
   prepare: { epoch: integer, fullEpoch: followedBy(integer, added(flag), true) },

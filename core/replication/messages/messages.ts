@@ -204,7 +204,12 @@ export type NodeMessage =
   /** About the cluster's settings, users and definitions (node/settings/state_calls.ts). */
   | { readonly type: "state"; readonly text: string }
   /** Published messages that precede whatever follows on this link (messages/dependencies.ts). */
-  | { readonly type: "dependencies"; readonly dependencies: readonly Dependency[] };
+  | {
+    readonly type: "dependencies";
+    readonly dependencies: readonly Dependency[];
+    /** True if they come from a home. */
+    readonly precedeReply?: boolean | undefined;
+  };
 
 /** A command that was cut out of an `appendOwn`: its offset in `rest`, its request number and its length. */
 export interface Gap {
@@ -276,6 +281,7 @@ export type Message =
     readonly outcome: Outcome;
     /** The number of the replica that is the primary, if the sender knows it. */
     readonly primary: number | undefined;
+    readonly ownEntry?: EntryId | undefined;
   }
   /** Batched requests (messages/batched_request.ts) of one tick, with the numbers `first`, `first + 1`, ... */
   | {
@@ -297,6 +303,8 @@ export type Message =
     readonly entry: EntryId | undefined;
     readonly missingVote: EntryId | undefined;
     readonly replies: ByteRange;
+    /** Set if other datacenters don't know `entry` by that id: the last entry that this one has written. */
+    readonly ownEntry?: EntryId | undefined;
   }
   /** From a primary that is applying backpressure: the receiver's requests are delayed, not lost, and need no retry. */
   | { readonly type: "busy" }

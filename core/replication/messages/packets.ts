@@ -3,14 +3,19 @@ import type { EntryId } from "../../effects/effect.ts";
 import { entryId } from "../../effects/log_codec.ts";
 import { byteString, type Codec, flag, integer, list, optional, struct, union } from "../../lib/binary_codec.ts";
 
-/** A message that later ones must follow: an entry of a log, or a record of an outbox, whose `epoch` is 0. */
+/** What later messages must follow: an entry of a log, or a record of an outbox, whose `epoch` is 0. */
 export interface Dependency extends EntryId {
   /** The id of the log, or the process that sends the record. */
   readonly source: number;
-  /** The process that receives the record; `ALL_NODES` for a log. */
+  /** The process that receives the record; `ALL_NODES` for the messages of an entry, and `WRITE` for its data. */
   readonly receiver: number;
 }
 export const ALL_NODES = 0;
+export const WRITE = 1;
+
+export function isWrite({ receiver }: Dependency): boolean {
+  return receiver === WRITE;
+}
 
 /** What a node's subscribers may have missed. */
 export const Loss = { KeyspaceEvents: 0, Any: 1 } as const;
@@ -21,7 +26,7 @@ export type DeliveryRecord =
   /** `ageMs`: how long ago it was published. */
   | { readonly type: "message"; readonly frame: Uint8Array; ageMs: number }
   /** The following messages wait for these. */
-  | { readonly type: "barrier"; readonly dependencies: readonly Dependency[] }
+  | { readonly type: "barrier"; dependencies: readonly Dependency[] }
   /** A node hasn't confirmed the sender's subscriptions, so none should rely on them for a while. */
   | { readonly type: "wantsAll" }
   /** Asks for `drained`, once all messages that the receiver has sent are delivered. */
@@ -67,7 +72,14 @@ export type DeliveryRecord =
     readonly isFinal: boolean;
     /** A former primary may not have sent its server's last keyspace events. */
     readonly lacksEvents: boolean;
-  };
+  }
+  /** Asks for `merged`, as soon as the log has grown since the last one. */
+  | LogSession & { readonly type: "await" }
+  /**
+   * The log has committed these entries of other datacenters, and their messages have been sent. A replica has them if
+   * it has `end`.
+   */
+  | LogSession & { readonly type: "merged"; readonly version: readonly EntryId[]; readonly end: EntryId };
 export type RecordOf<Type extends DeliveryRecord["type"]> = DeliveryRecord & { readonly type: Type };
 
 interface LogSession {
@@ -132,6 +144,8 @@ const record = union<DeliveryRecord>({
   unfollow: session,
   entry: { ...session, id: entryId, dependencies, frames: list(byteString) },
   progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, lacksEvents: flag },
+  await: session,
+  merged: { ...session, version: list(entryId), end: entryId },
 });
 
 export const packet: Codec<Packet> = struct<Packet>({

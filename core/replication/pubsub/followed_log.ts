@@ -4,11 +4,12 @@
  */
 import type { EntryId } from "../../effects/effect.ts";
 import { assert } from "../../lib/assert.ts";
-import { Deque } from "../../lib/deque.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
 import { VersionVector } from "../log/version_vector.ts";
 import { isAfter } from "../messages/dependencies.ts";
-import { Lane, type Lanes } from "./lanes.ts";
+import type { Lanes } from "./lanes.ts";
+import { EntryLane, MergedEntries } from "./merged_entries.ts";
+import { awaitedOf } from "./write_causes.ts";
 import { bytesOf, Loss, OVERHEAD_BYTES, type RecordOf } from "../messages/packets.ts";
 import { type DeliveryNode, TICK_MS } from "./delivery_node.ts";
 
@@ -20,6 +21,8 @@ export interface FollowingNode extends DeliveryNode {
   /** For how long the messages of logs have been expected from their primaries. */
   readonly followedMs: number;
   nextSession(): number;
+  /** True if records have come from the process, and it runs in another datacenter. */
+  isRemoteProcess(process: number): boolean;
   lose(loss: Loss, reason: string): void;
 }
 
@@ -31,18 +34,22 @@ interface Sender {
   state: "asked" | "recalling" | "catchingUp" | "current" | "final";
   /** The time since it was last known to work. */
   doubtedMs: number;
+  /** True while it owes a `merged` record. */
+  isAwaited?: boolean;
 }
 
 function isSending({ state }: Sender): boolean {
   return state === "catchingUp" || state === "current";
 }
 
-export class FollowedLog extends Lane {
+export class FollowedLog extends EntryLane {
   /** The time since the ring stopped using the log. */
   endedMs = 0;
   readonly #id: number;
   readonly #node: FollowingNode;
   #replicas: readonly number[] = [];
+  #datacenter = 0;
+  readonly #merged = new MergedEntries();
   #sender: Sender | undefined;
   #unpolledMs = Infinity;
   /** The replicas that were asked in vain since the last progress. */
@@ -52,9 +59,8 @@ export class FollowedLog extends Lane {
   readonly #delivered = new VersionVector();
   /** The entries of earlier epochs have been delivered, or were discarded. */
   #settledEpoch = 0;
-  /** What `#settledEpoch` will be when the waiting steps have run, and the entries among those steps. */
+  /** What `#settledEpoch` will be when the waiting steps have run. */
   #arrivedEpoch = 0;
-  readonly #waiting = new Deque<EntryId>();
   /** The last epoch without a majority whose own messages have arrived; 0 once a later tail has caught up. */
   #minorityEpoch = 0;
 
@@ -69,12 +75,27 @@ export class FollowedLog extends Lane {
     return this.#cursor !== undefined;
   }
   get isFinished(): boolean {
-    return this.#settledEpoch === Infinity;
+    return this.#settledEpoch === Infinity && this.#merged.isIdle;
   }
   get isPaused(): boolean {
     return this.#sender !== undefined && this.#node.cluster.isPaused(this.#sender.peer);
   }
+  isOfOtherDatacenter({ epoch }: EntryId): boolean {
+    return datacenterOf(epoch) !== this.#datacenter;
+  }
+  /** True if quorum reads in this datacenter see the entry. A log ends only when it has those of all datacenters. */
+  hasWrite(id: EntryId): boolean {
+    return !this.isOfOtherDatacenter(id) || this.#arrivedEpoch === Infinity || this.#merged.hasArrived(id);
+  }
+  /** Only entries with messages are sent unasked. */
+  askFor(id: EntryId): void {
+    const sender = this.#sender;
+    if (this.hasWrite(id) || sender === undefined || !isSending(sender) || sender.isAwaited) return;
+    sender.isAwaited = true;
+    this.#node.push(sender.peer, { type: "await", log: this.#id, session: sender.session });
+  }
   hasDelivered(id: EntryId): boolean {
+    if (this.isOfOtherDatacenter(id)) return this.hasWrite(id) && !this.#merged.holds(id);
     return id.epoch < this.#settledEpoch || this.#delivered.has(id) || this.#hasPassedDiscarded(id);
   }
   /**
@@ -82,16 +103,15 @@ export class FollowedLog extends Lane {
    * entries too could close a circle: their dependencies may be the messages that wait for the discarded one.
    */
   #hasPassedDiscarded(id: EntryId): boolean {
-    const next = this.#waiting.at(0);
-    if (id.epoch >= this.#arrivedEpoch || next === undefined || this.#cursor!.has(id)) return false;
-    return datacenterOf(next.epoch) === datacenterOf(id.epoch) && isAfter(next, id);
+    const next = this.waiting.at(0);
+    return id.epoch < this.#arrivedEpoch && next !== undefined && !this.#cursor!.has(id) && isAfter(next, id);
   }
 
   tick(): void {
     const [node, sender] = [this.#node, this.#sender];
     const known = node.cluster.findLog(this.#id);
     if (known === undefined) this.endedMs += TICK_MS;
-    else this.#replicas = known.replicas;
+    else [this.#replicas, this.#datacenter] = [known.replicas, known.datacenter];
     this.#unpolledMs += TICK_MS;
     if (sender !== undefined) {
       const isPrimary = sender.peer === known?.primary && sender.epoch === known.epoch && !sender.isDegraded;
@@ -121,7 +141,7 @@ export class FollowedLog extends Lane {
       epoch,
       cursor: this.#cursor?.ids,
       since,
-      known: node.lanes.excusedOf(this.#id),
+      known: node.lanes.excusedOf(this.#id, this.#datacenter),
     });
   }
   /** To be called when records of the peer were dropped. */
@@ -130,14 +150,20 @@ export class FollowedLog extends Lane {
   }
 
   /** Returns false if the record belongs to an abandoned tail. */
-  receive(record: RecordOf<"entry" | "progress" | "lacking">): boolean {
+  receive(record: RecordOf<"entry" | "progress" | "lacking" | "merged">): boolean {
     const sender = this.#sender;
     if (sender?.session !== record.session) return false;
     sender.doubtedMs = 0;
     if (record.type === "entry") this.#onEntry(record, sender);
     else if (record.type === "lacking") this.#recall(record.version, sender);
+    else if (record.type === "merged") this.#onMerged(record, sender);
     else this.#onProgress(record, sender);
     return true;
+  }
+  #onMerged({ version, end }: RecordOf<"merged">, sender: Sender): void {
+    sender.isAwaited = false;
+    for (const id of version) this.#merged.add(id);
+    this.#node.cluster.readAfter(this.#id, end);
   }
   /** Turns to another replica for the messages that the primary lacks. */
   #recall(version: readonly EntryId[], last: Sender): void {
@@ -159,9 +185,12 @@ export class FollowedLog extends Lane {
       if (isDegraded && id.epoch === epoch) this.#minorityEpoch = epoch;
     }
     (this.#cursor ??= new VersionVector()).add(id);
-    this.#waiting.push(id);
+    const isMerged = this.isOfOtherDatacenter(id);
+    if (isMerged) this.#merged.add(id);
+    const lane = isMerged ? this.#merged.laneOf(id) : this;
+    lane.waiting.push(id);
     const run = () => {
-      const first = this.#waiting.shift();
+      const first = lane.waiting.shift();
       assert(first === id, "the entries of a log are delivered in order");
       this.#delivered.add(id);
       if (frames.length > 0) cluster.readAfter(this.#id, id);
@@ -170,7 +199,8 @@ export class FollowedLog extends Lane {
         if (message !== undefined) subscribers.deliver(message);
       }
     };
-    lanes.add(this, { dependencies, bytes: Math.min(bytesOf(frames), Math.floor(bytesMax / 4)), run });
+    const bytes = Math.min(bytesOf(frames), Math.floor(bytesMax / 4));
+    lanes.add(lane, { dependencies: awaitedOf(dependencies, cluster, true), bytes, run });
   }
   #onProgress({ version, isCaughtUp, isFinal, lacksEvents }: RecordOf<"progress">, sender: Sender): void {
     this.#asked.clear();

@@ -4,6 +4,7 @@ import { Deque } from "../../lib/deque.ts";
 import { Lane, type Lanes } from "./lanes.ts";
 import { type Ack, type Batch, type DeliveryRecord, type Dependency, OVERHEAD_BYTES } from "../messages/packets.ts";
 import type { DeliveryNode } from "./delivery_node.ts";
+import { awaitedOf } from "./write_causes.ts";
 
 export interface InboxNode extends DeliveryNode {
   readonly lanes: Lanes;
@@ -40,6 +41,9 @@ export class Inbox extends Lane {
     this.#node = node;
   }
 
+  get isRemote(): boolean {
+    return this.#process !== this.#node.process && this.#node.cluster.isRemote(this.peer);
+  }
   get received(): number {
     return this.#received;
   }
@@ -67,7 +71,7 @@ export class Inbox extends Lane {
     if (record.type === "barrier") {
       this.#waiting.push(number);
       node.lanes.add(this, {
-        dependencies: record.dependencies,
+        dependencies: awaitedOf(record.dependencies, node.cluster, this.isRemote),
         bytes: OVERHEAD_BYTES,
         run: () => this.#endWait(number),
       });

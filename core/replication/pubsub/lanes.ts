@@ -4,8 +4,9 @@
  * circle.
  */
 import { Deque } from "../../lib/deque.ts";
-import { isAfter } from "../messages/dependencies.ts";
-import { ALL_NODES, type Dependency } from "../messages/packets.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
+import { isAfter, keyOf } from "../messages/dependencies.ts";
+import { ALL_NODES, type Dependency, WRITE } from "../messages/packets.ts";
 import { TICK_MS } from "./delivery_node.ts";
 
 export interface LaneTask {
@@ -23,16 +24,21 @@ export class Lanes {
   bytes = 0;
   readonly #process: number;
   readonly #isDelivered: (dependency: Dependency) => boolean;
+  readonly #onMissing: (dependency: Dependency) => void;
   readonly #blocked = new Set<Lane>();
-  /**
-   * By source: the last dependency that precedes all subscriptions. Undefined without subscribers, when nothing waits.
-   */
-  #excused: ReadonlyMap<number, Dependency> | undefined;
+  /** By `keyOf`: the last dependency that precedes all subscriptions. Undefined without them, when nothing waits. */
+  #excused: ReadonlyMap<string, Dependency> | undefined;
   /** The dependencies that were missing at the last tick, at most one per source, and for how long. */
-  readonly #missing = new Map<number, { readonly dependency: Dependency; ms: number }>();
+  readonly #missing = new Map<string, { readonly dependency: Dependency; ms: number }>();
   #isRunning = false;
 
-  constructor(process: number, isDelivered: (dependency: Dependency) => boolean) {
+  /** `onMissing` is called, often repeatedly, with each dependency that is waited for. */
+  constructor(
+    process: number,
+    isDelivered: (dependency: Dependency) => boolean,
+    onMissing: (dependency: Dependency) => void = () => {},
+  ) {
+    this.#onMissing = onMissing;
     this.#process = process;
     this.#isDelivered = isDelivered;
   }
@@ -40,12 +46,12 @@ export class Lanes {
   /** Keeps the order of the messages that follow `known`. */
   start(known: readonly Dependency[]): void {
     this.#excused = new Map(
-      known.filter((dependency) => this.#concerns(dependency)).map((dependency) => [dependency.source, dependency]),
+      known.filter((dependency) => this.#concerns(dependency)).map((dependency) => [keyOf(dependency), dependency]),
     );
   }
-  /** The last message of a source from before all subscriptions. */
-  excusedOf(source: number): Dependency | undefined {
-    return this.#excused?.get(source);
+  /** The last message that a datacenter had written to a log before all subscriptions. */
+  excusedOf(log: number, datacenter: number): Dependency | undefined {
+    return this.#excused?.values().find(({ source, epoch }) => source === log && datacenterOf(epoch) === datacenter);
   }
   /** Runs all waiting steps. */
   stop(): void {
@@ -55,11 +61,11 @@ export class Lanes {
   }
 
   #concerns({ receiver }: Dependency): boolean {
-    return receiver === ALL_NODES || receiver === this.#process;
+    return receiver === ALL_NODES || receiver === WRITE || receiver === this.#process;
   }
   readonly isMissing = (dependency: Dependency): boolean => {
     if (this.#excused === undefined || !this.#concerns(dependency) || this.#isDelivered(dependency)) return false;
-    const excused = this.#excused.get(dependency.source);
+    const excused = this.#excused.get(keyOf(dependency));
     return excused === undefined || isAfter(dependency, excused);
   };
 
@@ -68,6 +74,10 @@ export class Lanes {
     lane.steps.push(step);
     this.bytes += step.bytes;
     this.#blocked.add(lane);
+    if (lane.steps.length === 1) this.#reportMissing(lane);
+  }
+  #reportMissing({ steps }: Lane): void {
+    for (const dependency of steps.at(0)!.dependencies) if (this.isMissing(dependency)) this.#onMissing(dependency);
   }
   /** To be called when something has been delivered. */
   advance(): void {
@@ -86,16 +96,21 @@ export class Lanes {
       }
     }
     this.#isRunning = false;
+    for (const lane of this.#blocked) this.#reportMissing(lane);
   }
 
   /** Returns the longest time for which a dependency has been missing: one of `known`, or one that a lane waits for. */
   tick(known: readonly Dependency[]): number {
-    for (const [source, { dependency }] of this.#missing) if (!this.isMissing(dependency)) this.#missing.delete(source);
+    for (const [key, { dependency }] of this.#missing) if (!this.isMissing(dependency)) this.#missing.delete(key);
     for (const dependency of [...this.#blocked].flatMap(({ steps }) => steps.at(0)!.dependencies).concat(known)) {
-      if (!this.#missing.has(dependency.source) && this.isMissing(dependency)) {
-        this.#missing.set(dependency.source, { dependency, ms: 0 });
-      }
+      if (!this.isMissing(dependency)) continue;
+      if (!this.#missing.has(keyOf(dependency))) this.#missing.set(keyOf(dependency), { dependency, ms: 0 });
+      this.#onMissing(dependency);
     }
     return this.#missing.values().reduce((max, missing) => Math.max(max, missing.ms += TICK_MS), 0);
+  }
+  /** The dependencies that had been missing for more than `ms` at the last tick. */
+  missingFor(ms: number): Dependency[] {
+    return [...this.#missing.values()].filter((missing) => missing.ms > ms).map(({ dependency }) => dependency);
   }
 }

@@ -8,8 +8,18 @@ import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
 import { Failure, FailureKind, noSink, type ReplySink } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
-import { type Ack, ALL_NODES, type Batch, bytesOf, type DeliveryRecord, OVERHEAD_BYTES } from "../messages/packets.ts";
+import {
+  type Ack,
+  ALL_NODES,
+  type Batch,
+  bytesOf,
+  type DeliveryRecord,
+  isWrite,
+  OVERHEAD_BYTES,
+  type RecordOf,
+} from "../messages/packets.ts";
 import { type DeliveryNode, type PeerCondition, TICK_MS } from "./delivery_node.ts";
+import type { WriteCauses } from "./write_causes.ts";
 
 const PROBE_MS = 250;
 const RELAYS_PER_PROBE = 2;
@@ -40,6 +50,7 @@ export interface OutboxNode extends DeliveryNode {
   readonly hasPaused: boolean;
   /** The number of outboxes that share the memory for nodes which are behind. */
   readonly behindCount: number;
+  readonly causes: WriteCauses;
   transmit(peer: number, route: number, batch: Batch): void;
   /** Called when an idle outbox gets a record. It then needs ticks. */
   wake(): void;
@@ -75,6 +86,10 @@ export class Outbox implements MessageRoute {
   #lost: { readonly number: number; readonly at: number } | undefined;
   readonly #publishers = new Deque<Publisher>();
   #dependenciesVersion = 0;
+  /** The numbers of the barriers that wait for a round of `WriteCauses`. They and all later records stay unsent. */
+  readonly #unfilled = new Deque<number>();
+  #round = 0;
+  #writesVersion = 0;
   /** The peer itself, or a relay. */
   #route: number;
   /** `behind`: it has kept publishers waiting for too long. `cutOff`: it is this node that has failed. */
@@ -118,7 +133,7 @@ export class Outbox implements MessageRoute {
   send({ bytes, start, end }: Request, sink: ReplySink, target: number, estimate: number): void {
     const { isAwaited } = this;
     if (this.#state === "cutOff" && sink !== noSink) return sink.onFailure(target, cutOff);
-    if (this.#dependenciesVersion !== this.#node.dependencies.version) this.#pushBarrier();
+    this.#pushBarriers();
     this.push({ type: "message", frame: bytes.slice(start, end), ageMs: 0 });
     this.#lastMessage = this.#end;
     if (sink === noSink) return this.#addDependency(this.#end);
@@ -145,13 +160,42 @@ export class Outbox implements MessageRoute {
     });
     return promise;
   }
-  #pushBarrier(): void {
-    const { dependencies: all, cluster, process } = this.#node;
-    const dependencies = all.since(this.#dependenciesVersion).filter(({ source, receiver }) =>
-      receiver === ALL_NODES || (receiver === this.process && source !== process)
-    );
+  /** Makes later messages follow those that the peer may not have yet. */
+  addUnacknowledged(): void {
+    if (this.#lastMessage > this.#received) this.#addDependency(this.#lastMessage);
+  }
+  /** False while a node of the previous release might wait for dependencies in the wrong order. */
+  get #isOrdered(): boolean {
+    return !this.#node.cluster.isRemote(this.#peer) || this.#node.cluster.ordersDatacenters;
+  }
+  #pushBarriers(): void {
+    const { dependencies: all, cluster, causes, process } = this.#node;
+    const { ordersDatacenters } = cluster;
+    const needsRound = ordersDatacenters && cluster.isRemote(this.#peer) && cluster.mergesKeys;
+    if (needsRound) this.#awaitRound();
+    else if (ordersDatacenters) causes.note();
+    if (this.#dependenciesVersion === all.version) return;
+    const dependencies = all.since(this.#dependenciesVersion).filter((dependency) => {
+      const { source, receiver } = dependency;
+      if (isWrite(dependency)) return !needsRound;
+      return receiver === ALL_NODES || (receiver === this.process && source !== process);
+    });
     this.#dependenciesVersion = all.version;
-    if (dependencies.length > 0 && !cluster.isRemote(this.#peer)) this.push({ type: "barrier", dependencies });
+    if (dependencies.length > 0 && this.#isOrdered) this.push({ type: "barrier", dependencies });
+  }
+  #awaitRound(): void {
+    const { causes, dependencies: all } = this.#node;
+    if (this.#round === causes.round) return;
+    this.#round = causes.round;
+    const barrier: RecordOf<"barrier"> = { type: "barrier", dependencies: [] };
+    this.push(barrier);
+    this.#unfilled.push(this.#end);
+    causes.afterRound(() => {
+      barrier.dependencies = all.since(this.#writesVersion).filter(isWrite);
+      this.#writesVersion = all.version;
+      this.#unfilled.shift();
+      this.#schedule();
+    });
   }
   push(record: DeliveryRecord): void {
     if (this.isIdle) this.#node.wake();
@@ -177,7 +221,8 @@ export class Outbox implements MessageRoute {
     const now = this.#node.clock.now();
     const after = this.#sent;
     const records: DeliveryRecord[] = [];
-    while (this.#sent < this.#end && this.#bytesInFlight < WINDOW_SHARE * this.#node.bytesMax) {
+    const end = (this.#unfilled.at(0) ?? this.#end + 1) - 1;
+    while (this.#sent < end && this.#bytesInFlight < WINDOW_SHARE * this.#node.bytesMax) {
       const { record, bytes, at } = this.#queue.at(this.#sent++ - this.#base)!;
       if (record.type === "message") record.ageMs = Math.floor(now - at);
       this.#bytesInFlight += bytes;
@@ -310,8 +355,8 @@ export class Outbox implements MessageRoute {
     }
   }
   #addDependency(position: number): void {
-    const { dependencies, cluster, process } = this.#node;
-    if (this.process === undefined || cluster.isRemote(this.#peer)) return;
+    const { dependencies, process } = this.#node;
+    if (this.process === undefined || !this.#isOrdered) return;
     dependencies.add({ source: process, receiver: this.process, epoch: 0, position });
   }
   /** Gives up all records, because one of the two nodes has left. */

@@ -46,6 +46,8 @@ export interface EventTarget {
 type Found = readonly [id: number, count: number, expiresAt: number, type: number];
 
 export class KeyspaceEvents {
+  /** True while the events of an expiration or an eviction are sent. */
+  isRemoving = false;
   readonly #engine: Engine;
   readonly #target: EventTarget;
   readonly #keys = new KeyList();
@@ -56,14 +58,14 @@ export class KeyspaceEvents {
   constructor(engine: Engine, target: EventTarget) {
     this.#engine = engine;
     this.#target = target;
-    engine.expiry.onExpired = (database, key) => this.#publish("x", "expired", database, key);
+    engine.expiry.onExpired = (database, key) => this.#publishRemoval("x", "expired", database, key);
     engine.expiry.onFieldsExpired = (database, key, isEmpty, fields) => {
       engine.watches.onChange(database, key);
-      this.#publish("h", "hexpired", database, key, fields);
-      if (isEmpty) this.#publish("g", "del", database, key);
+      this.#publishRemoval("h", "hexpired", database, key, fields);
+      if (isEmpty) this.#publishRemoval("g", "del", database, key);
     };
     engine.expiry.namesFields = this.namesFields;
-    engine.eviction.onEvicted = (database, key) => this.#publish("e", "evicted", database, key);
+    engine.eviction.onEvicted = (database, key) => this.#publishRemoval("e", "evicted", database, key);
   }
 
   /** True if events name the fields of hashes. */
@@ -179,6 +181,17 @@ export class KeyspaceEvents {
   #publish(kind: string, event: string, database: number, key: Uint8Array, fields?: readonly Uint8Array[]): void {
     this.#target.onChange(key);
     this.notify(kind, event, database, key, fields);
+  }
+  #publishRemoval(
+    kind: string,
+    event: string,
+    database: number,
+    key: Uint8Array,
+    fields?: readonly Uint8Array[],
+  ): void {
+    this.isRemoving = true;
+    this.#publish(kind, event, database, key, fields);
+    this.isRemoving = false;
   }
   /** Notifies subscribers, but not the clients that cache the key. */
   readonly notify = (

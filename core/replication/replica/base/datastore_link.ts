@@ -26,6 +26,7 @@ export abstract class DatastoreCall {
   sentAt = 0;
   /** True if the call has already been failed because the datastore was unresponsive. An answer may still arrive. */
   isLate = false;
+  declare readonly events?: ApplyTask["events"];
   abstract failed(): void;
   executed(_reply: Reply | undefined, _effects: EffectList): void {
     throw new InvariantError("the datastore answers the call that it got");
@@ -43,7 +44,7 @@ export abstract class DatastoreCall {
  * and catches up when the datastore is back.
  */
 export class Applying extends DatastoreCall {
-  constructor(override readonly applied: (isRefused: boolean) => void) {
+  constructor(override readonly applied: (isRefused: boolean) => void, override readonly events?: ApplyTask["events"]) {
     super();
   }
   failed(): void {}
@@ -266,6 +267,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     this.#exclusive = call;
     this.#sent(call);
     this.#datastore.apply(effects, this);
+  }
+  get events(): ApplyTask["events"] {
+    return this.#exclusive?.events;
   }
   clear(call: DatastoreCall, isOutdated = false): void {
     this.#exclusive = call;

@@ -9,7 +9,7 @@ import { equalBytes } from "../../../lib/bytes.ts";
 import { type Effect, EffectKind } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { textOf } from "../../log/entry_log.ts";
-import { namesOf } from "../../log/merge.ts";
+import { namesOf, withoutExact } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 
 /**
@@ -30,8 +30,8 @@ export function withoutRepeated(
     const first = earlier.get(textOf(request)) ?? (mayRepeat(entry) ? loggedEffects(log, entry) : undefined);
     earlier.set(textOf(request), effects);
     if (first === undefined) return entry;
-    settle([...first, ...effects].flatMap(namesOf));
-    return repeats(first, effects) ? { ...entry, operations: [] } : entry;
+    settle(withoutExact([...first, ...effects]).flatMap(namesOf));
+    return repeats(withoutExact(first), withoutExact(effects)) ? { ...entry, operations: [] } : entry;
   });
 }
 

@@ -44,13 +44,13 @@ function create(changes: Partial<Facts> = {}) {
   const routed: number[] = [];
   const topology = { nodes, local: nodes[0], localRacks: { length: facts.racks } };
   const log = {
-    replicaSet: { replicas: [0, 1] },
+    replicaSet: { replicas: [0, 1], datacenter: 0 },
     known: { live: 1, epoch: 9 },
     readAfter: () => calls.push("readAfter"),
   };
   const running = {
     wake: () => calls.push("wake"),
-    table: { coordinatorOf: (id: number) => id === LOG ? log : undefined },
+    table: { coordinatorOf: (id: number) => id === LOG ? log : undefined, remoteOf: () => [] },
     node: {
       peers: facts.peers,
       pace: { neighbors: new Set() },
@@ -241,7 +241,10 @@ Deno.test("ReplicatedCluster.resetLink() resets a link that the table of health 
 
 Deno.test("ReplicatedCluster reaches the logs and the links", () => {
   const { cluster, calls } = create();
-  assertEquals([cluster.findLog(LOG), cluster.findLog(8)], [{ replicas: [0, 1], primary: 1, epoch: 9 }, undefined]);
+  assertEquals([cluster.findLog(LOG), cluster.findLog(8)], [
+    { replicas: [0, 1], primary: 1, epoch: 9, datacenter: 0 },
+    undefined,
+  ]);
   for (const log of [LOG, 8]) cluster.readAfter(log, { epoch: 9, position: 1 });
   cluster.shareDependencies();
   cluster.schedule({ flush() {} });

@@ -27,6 +27,8 @@ const records: { [Type in DeliveryRecord["type"]]: RecordOf<Type> } = {
   unfollow: { type: "unfollow", ...session },
   entry: { type: "entry", ...session, id, dependencies, frames: [encode("a"), encode("b")] },
   progress: { type: "progress", ...session, version: [id], isCaughtUp: true, isFinal: false, lacksEvents: true },
+  await: { type: "await", ...session },
+  merged: { type: "merged", ...session, version: [id], end: id },
 };
 
 Deno.test("packet reads what it has written, with each type of record", () => {

@@ -25,6 +25,7 @@ import type {
   PeerCondition,
   Subscribers,
 } from "../../../../../core/replication/pubsub/delivery_node.ts";
+import { WriteCauses } from "../../../../../core/replication/pubsub/write_causes.ts";
 import type { Flushable } from "../../../../../core/system/clock.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 
@@ -122,8 +123,13 @@ export class FakeCluster implements DeliveryCluster {
   isInMinority = false;
   doubtsMost = false;
   isInRing = true;
+  ordersDatacenters = false;
+  mergesKeys = true;
+  writes: [log: number, EntryId][] = [];
+  /** Each ends a round. */
+  readonly asked: (() => void)[] = [];
   relays: readonly number[] = [];
-  readonly known = new Map<number, KnownLog>();
+  readonly known = new Map<number, Omit<KnownLog, "datacenter">>();
   readonly conditions = new Map<number, PeerCondition>();
   readonly processes = new Map<number, number | undefined>();
   readonly outside = new Set<number>();
@@ -149,7 +155,9 @@ export class FakeCluster implements DeliveryCluster {
   isShaky = (_peer: number) => false;
   conditionOf = (peer: number) => this.conditions.get(peer) ?? "healthy";
   relaysTo = () => this.relays;
-  findLog = (id: number) => this.known.get(id);
+  findLog = (id: number) => this.known.has(id) ? { ...this.known.get(id)!, datacenter: 0 } : undefined;
+  lastWrites = () => this.writes;
+  askPrimaries = (done: () => void) => void this.asked.push(done);
   wants = (_peer: number, { bytes }: Request) => decode(bytes) !== "unwanted";
   readAfter = (log: number, entry: EntryId) => void this.reads.push([log, entry]);
   send = (route: number, packet: Packet) => void this.sent.push([route, packet]);
@@ -172,6 +180,7 @@ export class FakeNode implements OutboxNode, InboxNode, FollowingNode {
   readonly subscribers = new FakeSubscribers();
   readonly codec = codec;
   readonly dependencies = new Dependencies();
+  readonly causes: WriteCauses = new WriteCauses(this);
   /** Decides for `lanes` whether a dependency has been delivered. */
   isDelivered: (dependency: Dependency) => boolean = () => false;
   readonly lanes: Lanes = new Lanes(PROCESS, (dependency) => this.isDelivered(dependency));
@@ -204,6 +213,7 @@ export class FakeNode implements OutboxNode, InboxNode, FollowingNode {
   onGap = (_peer: number, hasMessages: boolean) => void this.gaps.push(hasMessages);
   wake = () => void this.wakes++;
   onBusy = () => void this.busyCount++;
+  isRemoteProcess = (process: number) => this.cluster.isRemote(process - PROCESS);
   nextSession = () => ++this.session;
   lose = (loss: Loss, reason: string) => this.subscribers.disconnect(loss, reason);
 }

@@ -189,7 +189,7 @@ Deno.test("FollowedLog passes a discarded entry once all entries before it are d
     { name: "a later entry waits", next: id(NEW, 2), isDelivered: true },
     { name: "the primary may still send it", next: id(NEW, 2), isCaughtUp: false, isDelivered: false },
     { name: "an earlier entry waits", next: id(OLD, 1), isDelivered: false },
-    { name: "an entry of another datacenter waits", next: id(REMOTE, 9), isDelivered: false },
+    { name: "only an entry of another datacenter waits", next: id(REMOTE, 9), isDelivered: true },
     { name: "it wasn't discarded", next: id(NEW, 3), version: [id(OLD, 2)], isDelivered: false },
   ];
   for (const { name, next, isCaughtUp = true, version = [], isDelivered } of cases) {

@@ -26,7 +26,7 @@ Deno.test("Lanes.isMissing() holds for the undelivered dependencies that this no
     ["in an outbox to another node", outboxDependency(2, PROCESS + 1, 10), false],
   ];
   for (const [name, dependency, isMissing] of cases) assertEquals(lanes.isMissing(dependency), isMissing, name);
-  assertEquals([lanes.excusedOf(1), lanes.excusedOf(2)], [logDependency(1, OLD, 5), undefined]);
+  assertEquals([lanes.excusedOf(1, 0), lanes.excusedOf(2, 0)], [logDependency(1, OLD, 5), undefined]);
 });
 
 Deno.test("Lanes runs each step after its dependencies and after the earlier steps of its lane", () => {
