@@ -1,4 +1,4 @@
-/** The keys that one datacenter may not use, expire or evict, by the rules for homes (docs/internals/homes.md). */
+/** The keys that one datacenter may not use or expire, by the rules for homes (docs/internals/homes.md). */
 import { LOCKS_DATABASE } from "../effects/locks.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";

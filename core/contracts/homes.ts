@@ -6,6 +6,7 @@
 import { array, boolean, nullable, parse, string, tuple } from "valibot";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { Definition } from "./cluster_state.ts";
+import { EVICTED } from "./eviction_marks.ts";
 
 /** The `Definition.kind` of a rule. */
 export const HOME = "home";
@@ -79,9 +80,9 @@ export function restricts({ home, isMoving }: HomeRule): boolean {
 export function isDatacenter(home: HomeRule["home"] | undefined): home is string {
   return typeof home === "string" && home !== MERGED;
 }
-/** True for a rule, and for the record of the kept ones. */
+/** True for a rule, for the record of the kept ones, and for the marks that a move relies on. */
 export function concernsHomes({ kind }: Definition): boolean {
-  return kind === HOME || kind === KEPT_HOMES;
+  return kind === HOME || kind === KEPT_HOMES || kind === EVICTED;
 }
 
 /** True if any of the rules among these definitions gives keys a home. */

@@ -48,10 +48,13 @@ export const CommandKind = {
   HandOver: 9,
   /** Replies with a `FenceReport`, for a move of a home. */
   Fence: 10,
-  /** Deletes the `awaited` key, which a follower's server has evicted, but not at its home. */
+  /** Deletes the `awaited` key, which a follower's server has evicted, as `KeyRange.evictionOf` says. */
   Discard: 11,
   /** Gives all replicas the primary's value of the `awaited` key, and keeps the writes of other datacenters. */
   Repair: 12,
+  /** These two give a new home the keys that it has evicted (replica/eviction/moving_keys.ts). */
+  ListMoving: 13,
+  FetchMoving: 14,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 
@@ -293,4 +296,17 @@ export function isExpired({ kind, elements }: Effect): boolean {
 }
 export function marksExpired(kind: EffectKind, element: string): boolean {
   return element === EXPIRED && (kind === EffectKind.Overwrite || kind === EffectKind.Other);
+}
+
+/**
+ * The element of an `Exact` effect that deletes an evicted key in this datacenter only, or sets what a server has left of
+ * it. Merging doesn't see it (replication/replica/eviction/evicted_keys.ts).
+ */
+export const EVICTED = "evicted";
+
+export function asEvicted(effect: Effect): Effect {
+  return { ...effect, kind: EffectKind.Exact, elements: [EVICTED] };
+}
+export function isEvicted({ kind, elements }: Effect): boolean {
+  return kind === EffectKind.Exact && elements[0] === EVICTED;
 }

@@ -18,3 +18,7 @@ export function messageEffect(bytes: Uint8Array, database: number, isLocal: bool
   const kind = isLocal ? EffectKind.Exact : EffectKind.Other;
   return { kind, bytes, database, keys: KEYS, elements: [], readsOtherKeys: false };
 }
+
+export function isMessage({ keys }: Effect): boolean {
+  return keys[0] === KEYS[0];
+}

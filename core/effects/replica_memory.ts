@@ -15,6 +15,8 @@ export interface DatastoreMemory {
   readonly isRefusing: boolean;
   /** Makes the datastore evict above this size too, for the sake of smaller replicas. Infinity for no such limit. */
   setPeerLimit(bytes: number): void;
+  /** While true, the datastore acts as with `noeviction`. */
+  postponeEvictions(arePostponed: boolean): void;
   /** Forgets the noted reads. If `isWanted` and the policy ranks keys by their use, notes reads from now on. */
   noteReads(isWanted: boolean): void;
   /** The memory that evictions should free. */

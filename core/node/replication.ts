@@ -1,6 +1,7 @@
 /** Creates a node's `Replication` (replication/replication.ts), and connects it to the node's other parts. */
 import type { UseWatcher } from "../replication/replica/base/home_host.ts";
 import { Feature } from "../contracts/cluster_version.ts";
+import type { EvictionMarks } from "../contracts/eviction_marks.ts";
 import type { KeyName } from "../effects/effect.ts";
 import { encodeLatin1 } from "../lib/bytes.ts";
 import { memoized } from "../lib/memoized.ts";
@@ -61,7 +62,7 @@ export interface ReplicationOwner {
   readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
   readonly logs: Pick<Replication, "hasLogs" | "version">;
-  readonly settings: { readonly state: StateReceiver | undefined };
+  readonly settings: { readonly state: StateReceiver & EvictionMarks | undefined };
 }
 
 export function createReplication(
@@ -134,6 +135,8 @@ export function createReplication(
       new LogLink({ kind: "tcp", host, port }, peerCodec, { ...parts, logger }, link, primaryTimeout),
     onHandshake: (address) => peerOf(address)?.pool.reconnectNow(),
     state: owner.settings.state,
+    marks: owner.settings.state,
+    mayEvictLocally: () => owner.logs.version.allows(Feature.LocalEviction),
     onAskedToLeave: () => void owner.states.set("LEAVING"),
     partitioner,
     sampler: owner.autoGrouping.sampler,

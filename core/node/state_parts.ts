@@ -66,6 +66,7 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
       return tag && decodeLatin1(tag);
     },
     useHomes: (definitions, text) => node.homes.use(definitions, text),
+    setPreamble: (text) => node.logs.setPreamble(text),
     answerHome: (call) => node.homeMoves.answer(call),
     isChangingHome: () => node.homeMoves.isChanging,
     createKeeper: (host) => protocol.keepDefinitions?.(host),

@@ -73,6 +73,8 @@ export interface VerificationParts {
   ownersOf(name: KeyName): readonly number[];
   /** The nodes to which a key is moving. */
   learnersOf(name: KeyName): readonly number[];
+  /** Leaves out the copies of the datacenters that may have evicted the key. */
+  withoutEvicted?(name: KeyName, copies: readonly Copy[]): readonly Copy[];
   readonly repair: Pick<Repair, "isSafe" | "run">;
   /** For a repair without a log. */
   readonly holds?: WriteHolds | undefined;
@@ -261,10 +263,15 @@ export class Verification {
     this.#counts.comparedKeys += names.length;
     const dueAt = this.#parts.copies.clock.now() + RECHECK_MS;
     names.forEach((name, i) => {
-      if (!isAlike(found[i]!)) this.#suspects.push({ name, copies: found[i]!, dueAt, comparisons: 1, repairs: 0 });
+      if (!this.#isRight(name, found[i]!)) {
+        this.#suspects.push({ name, copies: found[i]!, dueAt, comparisons: 1, repairs: 0 });
+      }
     });
     const sizes = found.map(lastPartBytes);
     return names.length + sizes.reduce((sum, bytes) => sum + bytes, 0) / KEY_BYTES;
+  }
+  #isRight(name: KeyName, copies: readonly Copy[]): boolean {
+    return isAlike(copies) || isAlike(this.#parts.withoutEvicted?.(name, copies) ?? copies);
   }
   #addStrays(node: number, found: readonly KeyName[]): void {
     const names = found.filter((name) => !this.#parts.learnersOf(name).includes(node));
@@ -385,7 +392,7 @@ export class Verification {
   async #decide(suspect: Suspect): Promise<void> {
     const { name, copies: before } = suspect;
     const [copies] = await this.#read([name]) as [readonly Copy[]];
-    if (isAlike(copies)) {
+    if (this.#isRight(name, copies)) {
       if (suspect.repairs > 0) this.#counts.repairedKeys++;
       return;
     }

@@ -18,7 +18,7 @@ import type { Partitioner } from "../ring/partitioner.ts";
 import type { ReplicaSet } from "../ring/replica_set.ts";
 import type { Topology } from "../ring/topology.ts";
 import type { RepairRule, VerifyOptions, VerifyReport } from "../reports/verify_report.ts";
-import { ClusterCopies, CopyError } from "./cluster_copies.ts";
+import { ClusterCopies, type Copy, CopyError } from "./cluster_copies.ts";
 import { addressOf } from "../system/transport.ts";
 import { type DataSize, estimateSize } from "./data_size.ts";
 import { ItemCopies, type ListItems } from "./item_copies.ts";
@@ -49,6 +49,8 @@ export interface VerifierParts {
   readonly refetch: Refetch;
   readonly leaderless: LeaderlessParts;
   readonly state?: VerificationParts["state"];
+  /** True if the datacenter may have evicted the key, and others may still have it. */
+  mayLack(datacenter: string, name: KeyName): boolean;
   cluster(): ClusterView;
   /** See `findKeyCodec`. */
   keyCodec(): KeyCodec | string;
@@ -111,6 +113,7 @@ export class Verifier {
       ownersOf: (name) => ownersOf(shardOf(name)),
       // A fill skips the keys of other shards, which doesn't make them orphans.
       learnersOf: (name) => isFill ? shardOf(name).nearest : shardOf(name).learners ?? [],
+      withoutEvicted: (name, found) => withoutEvicted(name, found, this.#parts),
       repair,
       holds: holdsWrites ? leaderless.holdWrites() : undefined,
       state: rule === "majority" ? this.#parts.state : undefined,
@@ -219,6 +222,18 @@ function whyUnrepaired(report: VerifyReport, { nodes, replicaSets }: Topology, r
   if (differentKeys === repairedKeys) return undefined;
   const reason = examples.find((example) => example.problem !== undefined)?.problem;
   return `replicas differ in ${amount(differentKeys - repairedKeys, "key")}, for one because ${reason}`;
+}
+
+/** A datacenter has evicted a key if none of its replicas has it. */
+export function withoutEvicted(
+  name: KeyName,
+  copies: readonly Copy[],
+  { cluster, mayLack }: Pick<VerifierParts, "cluster" | "mayLack">,
+): readonly Copy[] {
+  const { nodes } = cluster().topology;
+  return [...Map.groupBy(copies, ({ node }) => nodes[node]!.datacenter)].flatMap(([datacenter, own]) =>
+    own.every(({ digest }) => digest === undefined) && mayLack(datacenter, name) ? [] : own
+  );
 }
 
 export function replicaSetOf(

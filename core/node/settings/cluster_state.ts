@@ -24,6 +24,7 @@ import type {
   Turn,
 } from "../../contracts/cluster_state.ts";
 import type { Credential } from "../../contracts/credential.ts";
+import { EVICTED, type EvictionMarks, markOf } from "../../contracts/eviction_marks.ts";
 import { concernsHomes, hasHomes, HOME } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
@@ -100,14 +101,18 @@ export interface StateParts {
   createKeeper(host: DefinitionHost): DefinitionKeeper | undefined;
   /** Called with all rules for homes as soon as one has changed. `text` must reach each peer before any other message. */
   useHomes(definitions: readonly Definition[], text: string): void;
+  /** Like `useHomes`, if no rule has changed. */
+  setPreamble(text: string): void;
   answerHome(call: HomeCall): Promise<Answer>;
   isChangingHome(): boolean;
 }
 
-export class ClusterState implements StateChanges {
+export class ClusterState implements StateChanges, EvictionMarks {
   readonly #parts: StateParts;
   readonly #definitions = new Definitions();
   readonly #applied: Map<string, string>;
+  /** The datacenters that have a mark among the definitions. */
+  readonly #evicted = new Set<string>();
   readonly #calls: StateCalls;
   readonly #turns: Turns;
   readonly #deletions: Deletions;
@@ -221,7 +226,22 @@ export class ClusterState implements StateChanges {
   #useHomes(): void {
     const definitions = this.#definitions.all.filter(concernsHomes);
     const rules = definitions.filter(({ kind }) => kind === HOME);
+    for (const { kind, name } of definitions) if (kind === EVICTED) this.#evicted.add(name);
     if (definitions.length > 0) this.#parts.useHomes(rules, noticeOf({ type: "homes", definitions }));
+  }
+
+  // ---- Eviction
+  hasEvicted(datacenter: string): boolean {
+    return this.#evicted.has(datacenter);
+  }
+  markEvicted(datacenter: string): void {
+    if (this.#evicted.has(datacenter)) return;
+    this.#evicted.add(datacenter);
+    this.#definitions.merge([markOf(datacenter)]);
+    this.onChanged();
+    this.#parts.setPreamble(noticeOf({ type: "homes", definitions: this.#definitions.all.filter(concernsHomes) }));
+    // The state may be stored in the datastore, which is running a command.
+    queueMicrotask(() => this.store());
   }
 
   // ---- Changes
@@ -388,6 +408,7 @@ export class ClusterState implements StateChanges {
     if (this.#definitions.all.some(concernsHomes)) useHomes([], noticeOf({ type: "homes", definitions: [] }));
     this.#stage = "unused";
     this.#definitions.clear();
+    this.#evicted.clear();
     this.#applied.clear();
     this.#merged.clear();
     this.store();

@@ -1,6 +1,6 @@
 /** Decides which requests the primaries of this node may run, by the rules for homes. */
 import { awayKeysBy } from "../../contracts/away_keys.ts";
-import { type HomeRule, type HomeTable, isDatacenter } from "../../contracts/homes.ts";
+import { type HomeRule, HomeTable, isDatacenter } from "../../contracts/homes.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
@@ -21,7 +21,10 @@ export interface HomeCheckParts {
 
 export class HomeChecks implements HomeHost {
   readonly coversAllKeys: boolean;
+  readonly mergesKeys: boolean;
   readonly #table: HomeTable;
+  /** The rules after the running moves. */
+  readonly #next: HomeTable;
   readonly #parts: HomeCheckParts;
   readonly #finder: HomeFinder;
   readonly #parser: RequestParser;
@@ -31,6 +34,8 @@ export class HomeChecks implements HomeHost {
     this.#table = table;
     this.coversAllKeys = table.rules.some(({ keys }) => keys.type === "all") &&
       table.rules.every(({ home, isMoving }) => isDatacenter(home) && !isMoving);
+    this.mergesKeys = !this.coversAllKeys || table.rules.some(({ skipped }) => skipped.length > 0);
+    this.#next = new HomeTable(table.rules.map((rule) => ({ ...rule, isMoving: false })));
     this.#awayFrom = awayKeysBy(table);
     this.#parts = parts;
     this.#finder = new HomeFinder(parts.protocol);
@@ -73,6 +78,9 @@ export class HomeChecks implements HomeHost {
     const rule = this.#table.ofName(key);
     if (rule === undefined || rule.isMoving || rule.skipped.length > 0) return undefined;
     return this.#isHere(rule) ? "here" : "away";
+  }
+  willBeHomeOf(key: KeyName): boolean {
+    return this.#next.ofName(key)?.home === this.#parts.datacenter();
   }
   mayUseOthers(command: ClientCommand): boolean {
     const request = command.request ?? this.#parse(command);

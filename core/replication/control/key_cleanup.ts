@@ -87,7 +87,7 @@ export class KeyCleanup {
     const { commands, hasMore } = findRemovals(
       this.#parts.datastore!,
       (key) => runningLogs.table.coordinatorOf(logOf(key))?.replica,
-      runningLogs.node.homes,
+      runningLogs.node,
     );
     // If more keys have expired, submit the next batch shortly after this one is answered, instead of waiting for the
     // next periodic call. Only the latest batch schedules a successor, so that the chains of batches don't multiply.

@@ -4,7 +4,7 @@
  */
 import { type ClientCommand, CommandKind, emptyCommand, type KeyName } from "../../effects/effect.ts";
 import type { LogDatastore } from "../../effects/replica_datastore.ts";
-import type { HomeHost } from "../replica/base/home_host.ts";
+import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogReplica } from "../replica/log_replica.ts";
 
 /** Maximum number of expired keys that are removed per call. */
@@ -17,7 +17,7 @@ const EXPIRED_KEYS = 250;
 export function findRemovals(
   datastore: LogDatastore,
   replicaOf: (key: KeyName) => Pick<LogReplica, "isPrimary" | "log" | "replicaSet"> | undefined,
-  homes?: Pick<HomeHost, "servesKey">,
+  { homes, eviction }: Pick<LogNode, "homes" | "eviction">,
 ): { readonly commands: readonly [KeyName, ClientCommand][]; readonly hasMore: boolean } {
   const commands: [KeyName, ClientCommand][] = [];
   // Expired keys that no command has accessed.
@@ -32,11 +32,13 @@ export function findRemovals(
   }
   // Keys that the primary itself has evicted are logged with its next command.
   for (const key of datastore.takeEvicted?.() ?? []) {
-    if (replicaOf(key)?.isPrimary) continue;
-    const isAway = homes?.servesKey(key) === false;
+    const replica = replicaOf(key);
+    if (replica?.isPrimary || (eviction?.isGuest && eviction.keepsGuestEviction())) continue;
+    const isShared = replica !== undefined && replica.replicaSet.remote.length > 0;
+    const mayBeLocal = homes?.servesKey(key) === false || (isShared && eviction?.evictsAlone(key));
     commands.push([
       key,
-      isAway ? { ...emptyCommand(CommandKind.Discard), awaited: [key] } : datastore.deleteCommand!(key),
+      mayBeLocal ? { ...emptyCommand(CommandKind.Discard), awaited: [key] } : datastore.deleteCommand!(key),
     ]);
   }
   return { commands, hasMore: expired.length >= EXPIRED_KEYS };

@@ -1,4 +1,5 @@
 /** The options and dependencies of `Replication`. */
+import type { EvictionMarks } from "../../contracts/eviction_marks.ts";
 import type { UseWatcher } from "../replica/base/home_host.ts";
 import type { ArgumentPart } from "../../lib/large_buffers.ts";
 import type { Clock, Tick } from "../../system/clock.ts";
@@ -107,7 +108,13 @@ export interface ReplicationParts extends
   readonly sampler?: KeySampler | undefined;
   readonly uses?: UseWatcher | undefined;
   readonly coalescer?: LogNode["coalescer"];
-  readonly protocol: Pick<Protocol, "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking">;
+  readonly protocol: Pick<
+    Protocol,
+    "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking" | "findKeys" | "createRequestParser"
+  >;
+  readonly marks: EvictionMarks | undefined;
+  /** `Feature.LocalEviction` is allowed. */
+  mayEvictLocally(): boolean;
   /** Applies backpressure: the current client's next request should wait while `busy.throttles` returns true. */
   onBusy(busy: { throttles(): boolean }): void;
   /** The number of client writes since startup that didn't reach every replica. */

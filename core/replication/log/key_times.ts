@@ -12,7 +12,7 @@
  */
 import { FIXED_BYTES, readFixed } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
-import { type Effect, EffectKind, type EntryId, marksExpired } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, EVICTED, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
 import type { Flush, TimesHead } from "../messages/times_parts.ts";
@@ -178,7 +178,7 @@ export class KeyTimes implements TimesHead {
     if (!effect.hasKeys) return void (isOwn && this.#forget(this.end, stamp.timestamp));
     if (hasElements && marksExpired(kind, effect.firstElement)) return;
     if (kind === EffectKind.Exact && hasElements) {
-      if (!isOwn) return;
+      if (!isOwn || effect.firstElement === EVICTED) return;
       const field = effect.firstElement === REQUEST ? Field.requested : Field.settled;
       this.hasRequests ||= field === Field.requested;
       return this.#update(effect, stamp, (record) => this.#raise(record, field, this.end));

@@ -8,7 +8,7 @@
  *
  * A *snapshot* is the value of one key, which a datacenter sends to the others to resolve a conflict.
  */
-import { type Effect, EffectKind, isExpired } from "../../effects/effect.ts";
+import { type Effect, EffectKind, EVICTED, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { isSharedMessage } from "../../effects/message_effect.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
@@ -87,7 +87,7 @@ export function withNewer(effect: Effect, newer: readonly Change[]): readonly Ef
 }
 
 export function isSnapshot({ kind, elements }: Effect): boolean {
-  return kind === EffectKind.Exact && elements.length > 0;
+  return kind === EffectKind.Exact && elements.length > 0 && elements[0] !== EVICTED;
 }
 /** The entries that a snapshot includes. */
 export function versionOf({ elements }: Effect): VersionVector {

@@ -270,6 +270,8 @@ export class RunningLogs implements Flushable {
     const isDown = (peer: number) => this.node.isDown(peer);
     for (const coordinator of this.table.withRemote()) if (!coordinator.isFrozen) coordinator.resend(isDown);
     for (const replica of this.table.replicas) if (!replica.coordinator.isFrozen) replica.tick();
+    // A guest's primary would evict the keys of another datacenter.
+    this.node.datastoreMemory?.postponeEvictions(this.node.eviction?.isGuest === true);
     if (this.node.datastoreMemory?.relieve()) this.#options.tick.schedule(this);
     this.table.keeper?.tick();
     this.#trimLogs();

@@ -107,6 +107,8 @@ export class Eviction {
   isExempt = false;
   /** While true, `makeRoom` does nothing, and its last result stays. */
   isSuspended = false;
+  /** While true, no key is evicted, and values become cold instead. */
+  isPostponed = false;
   /** Number of evicted keys. */
   evicted = 0;
   /** Set while a primary runs a command. */
@@ -134,10 +136,12 @@ export class Eviction {
     this.#slices = new SpacedSlices(parts.clock);
   }
 
+  get #removesKeys(): boolean {
+    return this.#parts.settings.policy !== "noeviction" && !this.isPostponed;
+  }
   /** True if values must stay cold: the policy is `noeviction`, and `bytes` more would exceed `maxmemory`. */
   keepsValuesCold(bytes = 0): boolean {
-    const { arena, settings } = this.#parts;
-    return settings.policy === "noeviction" && arena.usedBytes + bytes > this.ownLimit;
+    return !this.#removesKeys && this.#parts.arena.usedBytes + bytes > this.ownLimit;
   }
 
   /** The size above which this node frees memory for its own sake; Infinity if there is none. */
@@ -147,14 +151,14 @@ export class Eviction {
     return maxmemory === softLimit?.maxmemory && !this.#isVolatile ? softLimit.bytes : maxmemory || Infinity;
   }
   get #target(): number {
-    return this.#parts.settings.policy === "noeviction" ? this.ownLimit : Math.min(this.ownLimit, this.peerLimit);
+    return this.#removesKeys ? Math.min(this.ownLimit, this.peerLimit) : this.ownLimit;
   }
   /** True if memory exceeds `maxmemory`, and neither evictions nor cold values can change that. */
   get isExhausted(): boolean {
     const { arena, settings } = this.#parts;
     const { maxmemory } = settings.values;
     if (maxmemory === 0 || arena.usedBytes <= maxmemory) return false;
-    if (settings.policy === "noeviction") return this.foundNothing;
+    if (!this.#removesKeys) return this.foundNothing;
     // Under a stream of writes, a few keys with an expiry are always waiting for their primaries to evict them.
     return this.#isVolatile && arena.usedBytes - maxmemory > ESTIMATE_MARGIN * this.#estimateEvictable() &&
       !this.#freeRemoved();
@@ -165,7 +169,7 @@ export class Eviction {
    */
   get wasRecentlyFull(): boolean {
     const { arena, clock, settings } = this.#parts;
-    return clock.now() - this.#fullAt < FULL_MS && settings.policy === "noeviction" && this.#parts.canMakeCold() &&
+    return clock.now() - this.#fullAt < FULL_MS && !this.#removesKeys && this.#parts.canMakeCold() &&
       arena.usedBytes > FULL_SHARE * (settings.values.maxmemory || Infinity);
   }
   #estimateEvictable(): number {
@@ -174,7 +178,7 @@ export class Eviction {
     if (evictableCount > 0 && this.#measuredAt !== seconds) {
       let [bytes, count] = [0, 0];
       this.search(SAMPLED_KEYS, (dataset, id) => {
-        if (!dataset.keyspace.isAway(id)) bytes += memoryOf(dataset, id);
+        if (!dataset.keyspace.isPinned(id)) bytes += memoryOf(dataset, id);
         count++;
         return true;
       });
@@ -185,8 +189,8 @@ export class Eviction {
   }
   /** The bytes that evictions should free. It is 0 until the memory of removed keys has been freed. */
   measureExcess(): number {
-    const { arena, settings } = this.#parts;
-    if (settings.policy === "noeviction" || arena.usedBytes <= this.#target || this.evictableCount === 0) return 0;
+    const { arena } = this.#parts;
+    if (!this.#removesKeys || arena.usedBytes <= this.#target || this.evictableCount === 0) return 0;
     return this.#freeSlice() ? 0 : Math.max(0, arena.usedBytes - this.#target);
   }
   /** Returns true if more memory of removed keys may be left. */
@@ -198,12 +202,12 @@ export class Eviction {
   /** To be called before each request of a client. Sets `isFull`. */
   makeRoom(): void {
     if (this.isSuspended) return;
-    const { arena, settings, expiry } = this.#parts;
+    const { arena, expiry } = this.#parts;
     const { scope } = this;
     const limit = this.#target;
     this.isFull = this.foundNothing = false;
     if (arena.usedBytes <= limit) this.#backlog = 0;
-    else if (settings.policy === "noeviction" || (expiry.mode === ExpiryMode.Remove && scope?.isWhole !== false)) {
+    else if (!this.#removesKeys || (expiry.mode === ExpiryMode.Remove && scope?.isWhole !== false)) {
       this.#shrinkTo(limit);
     } else {
       this.#backlog = arena.usedBytes - limit;
@@ -217,12 +221,13 @@ export class Eviction {
    */
   #shrinkTo(limit: number): void {
     const { arena, settings, expiry, changes } = this.#parts;
-    const removesKeys = settings.policy !== "noeviction";
     if (limit !== this.#limit) this.#backlog = arena.usedBytes - limit;
     let steps = 0;
     const step = (): boolean => {
       if (changes.out.length > WRITTEN_AT_ONCE_MAX) return false;
-      if (this.#freeRemoved() || (removesKeys ? this.#evictOne() : this.#makeOneCold()) || arena.usedBytes <= limit) {
+      if (
+        this.#freeRemoved() || (this.#removesKeys ? this.#evictOne() : this.#makeOneCold()) || arena.usedBytes <= limit
+      ) {
         return arena.usedBytes > limit && ++steps < EVICTED_AT_ONCE_MAX;
       }
       this.foundNothing = true;
@@ -252,7 +257,7 @@ export class Eviction {
         // It may have been removed or used since.
         const id = next.dataset.keyspace.peek(next.key);
         if (id === 0 || (this.#isVolatile && next.dataset.keyspace.expiresAt === 0)) continue;
-        if (this.rankOf(next.dataset, id) > next.rank || next.dataset.keyspace.isAway(id)) continue;
+        if (this.rankOf(next.dataset, id) > next.rank || next.dataset.keyspace.isPinned(id)) continue;
         this.evict(next.dataset, id, this.scope, next.key);
         return true;
       }
@@ -303,7 +308,7 @@ export class Eviction {
   #sample(dataset: Dataset): void {
     const { keyspace, listing } = dataset;
     listing.sample(this.#parts.settings.values["maxmemory-samples"], this.#isVolatile, (id) => {
-      if (keyspace.isAway(id)) return;
+      if (keyspace.isPinned(id)) return;
       const rank = this.rankOf(dataset, id);
       const candidates = this.#candidates;
       if (candidates.length === CANDIDATES_MAX) {
@@ -338,7 +343,7 @@ export class Eviction {
     return this.#parts.datasets().reduce((sum, { keyspace }) => sum + this.#countEvictable(keyspace), 0);
   }
   #countEvictable(keyspace: Keyspace): number {
-    if (this.#parts.settings.policy === "noeviction") return 0;
+    if (!this.#removesKeys) return 0;
     return this.#isVolatile ? keyspace.index.countExpiring() : keyspace.index.size();
   }
   /** Visits up to about `countMax` random keys that the policy may evict, until `visit` returns false. It may evict. */

@@ -44,8 +44,8 @@ export class Expiry {
   onDropped: ((database: number, key: Uint8Array, fields?: readonly Uint8Array[]) => void) | undefined;
   /** The only fields of a hash that the running write can see; undefined if it may see all of them. */
   visibleFields: () => readonly Uint8Array[] | undefined = () => undefined;
-  /** Set while the engine has replicas. Only the home of a key expires and evicts it. */
-  homes: Pick<KeyRange, "away"> | undefined;
+  /** Set while the engine has replicas. Only the home of a key expires it. */
+  homes: Pick<KeyRange, "away" | "evictsAway"> | undefined;
   readonly #clock: Clock;
   /** The time at which the clock is frozen; undefined while it runs. */
   #stoppedAt: number | undefined;

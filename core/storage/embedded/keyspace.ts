@@ -225,6 +225,11 @@ export class Keyspace {
     return this.#parts.expiry.homes?.away?.has(this.records.nameOf(id), this.#database) === true;
   }
 
+  /** True if the key must not be evicted, because the cluster version doesn't allow that away from its home. */
+  isPinned(id: number): boolean {
+    return this.#parts.expiry.homes?.evictsAway !== true && this.isAway(id);
+  }
+
   /** A lookup has found that the key has expired. `key`: its name. */
   #expire(id: number, key: Uint8Array): void {
     if (this.#hidesExpired(id)) return;

@@ -18,7 +18,7 @@ import type { ExpiringKey } from "../../../core/effects/locks.ts";
 import type { Reply } from "../../../core/pipeline/reply.ts";
 import { type DeletedKey, DeletedKeys, nameOf } from "./deleted_keys.ts";
 import { DerivedKeys } from "../../../core/effects/derived_keys.ts";
-import { LATE_MS } from "../../../core/effects/replica_datastore.ts";
+import { type KeyRange, LATE_MS } from "../../../core/effects/replica_datastore.ts";
 import type { RecentOverwrites } from "./recent_overwrites.ts";
 
 export interface ReportedKeysParts {
@@ -30,8 +30,8 @@ export interface ReportedKeysParts {
   /** Like `countKeys`, but asks for effects that give each of the keys the value that it has, or delete it. */
   copyValues(keys: readonly KeyName[], copied: (values: readonly Effect[] | undefined) => void): void;
   deletionOf(key: KeyName): Effect;
-  /** The key's home; undefined if it has none. A moving key is away. */
-  homeOf?(key: KeyName): "here" | "away" | undefined;
+  readonly isHomeOf?: KeyRange["isHomeOf"];
+  readonly evictionOf?: KeyRange["evictionOf"];
   /** When a key expires after an effect that overwrites it: Unix ms, Infinity for never, 0 if unknown. */
   expiryOf(effect: ByteRange): number;
   /** All keys that an effect reads or changes. */
@@ -192,10 +192,9 @@ export class ReportedKeys {
     if (this.#changed.has(name)) return this.#add(key);
     // In other datacenters the key expires, too. If it was written there since, that write takes precedence.
     let own: Effect = { ...effect, kind: EffectKind.Exact };
-    const home = this.#parts.homeOf?.(key);
-    if (key.isEvicted && home !== "away") own = effect;
+    if (key.isEvicted) own = this.#parts.evictionOf?.(effect) ?? effect;
     // The embedded engine keeps its copy until the home's deletion arrives.
-    else if (isMissing && home === "here") own = asExpired(effect);
+    else if (isMissing && this.#parts.isHomeOf?.(key)) own = asExpired(effect);
     this.#unlogged.set(name, { key, effect: own });
   }
   get hasUnlogged(): boolean {

@@ -98,7 +98,8 @@ testInRegions("only the home expires its keys, and the others' keys don't wait f
 });
 
 for (const size of [3, 4]) {
-  testInRegions(`only the home evicts its keys (${size})`, { nodes: { eu: 3, us: size } }, async (world) => {
+  const options = { nodes: { eu: 3, us: size }, flags: { hold_upgrade: "true" } };
+  testInRegions(`before the version 0.8, only the home evicts its keys (${size})`, options, async (world) => {
     const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
     await world.mustHome(eu, "prefix lock:", "eu");
     const locks = range(100).map((i) => `lock:${i}`);
@@ -111,6 +112,7 @@ for (const size of [3, 4]) {
     await world.sleep(2000);
     assertLess(Number(await call(us, ["EXISTS", ...range(60).map((i) => `own${i}.0`)])), 40);
     assertEquals(await call(us, ONE, ["EXISTS", ...locks]), "100");
+    assert(!world.machines.some(({ node }) => node!.settings.state!.hasEvicted("us")));
   });
 }
 

@@ -124,6 +124,13 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
   readAt(command: ClientCommand, wallMs: number): Reply | undefined {
     return this.isDown || this.isBusy || this.isDeferring ? undefined : this.#datastore.readAt?.(command, wallMs);
   }
+  get canLookUp(): boolean {
+    return this.#datastore.has !== undefined;
+  }
+  /** Only if `canLookUp`. */
+  has(key: KeyName): boolean {
+    return this.#datastore.has!(key);
+  }
   takeWrongKeys(ageMs: number): readonly KeyName[] {
     return this.#datastore.takeWrongKeys?.(ageMs) ?? [];
   }
@@ -254,7 +261,9 @@ export class DatastoreLink implements ExecuteTask, ApplyTask, CopyTask {
     this.#sent(call);
     this.#datastore.execute(command, this);
   }
-  read(command: ClientCommand, call: DatastoreCall): void {
+  /** If `isExclusive`, later tasks are deferred until the answer. */
+  read(command: ClientCommand, call: DatastoreCall, isExclusive = false): void {
+    if (isExclusive) this.#exclusive = call;
     this.#sent(call);
     this.#datastore.read(command, this);
   }

@@ -16,6 +16,10 @@ export interface HomeHost {
    * may have late writes from a forced move.
    */
   masterOf(key: KeyName): "here" | "away" | undefined;
+  /** True if this datacenter is the key's home, or will be after the running moves. */
+  willBeHomeOf(key: KeyName): boolean;
+  /** False if `masterOf` names a place for every key. */
+  readonly mergesKeys: boolean;
   /** False if the command, which is borrowed, uses only the keys that it names. */
   mayUseOthers(command: ClientCommand): boolean;
   /** False if the command, which is borrowed, names a key that this datacenter may not use now. */

@@ -4,7 +4,7 @@
  *
  * The search doesn't look at parts (log/part_history.ts), so it also settles keys whose changes were merged.
  */
-import { type Effect, EffectKind, type EntryId, isExpired } from "../../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isEvicted, isExpired } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { runSlice } from "../../../system/slices.ts";
@@ -79,6 +79,7 @@ export class ConflictSearch {
     for (const effect of effects) {
       // If a Redis server has expired keys on its own, they are logged as `Exact` effects at the start of an entry.
       isAtFront &&= effect.kind === EffectKind.Exact;
+      if (isEvicted(effect)) continue;
       for (const name of namesOf(effect)) {
         if (isSnapshot(effect)) this.#examineSnapshot(name, effect, entry);
         else if (!this.#settled.has(name)) this.#examineChange(name, effect, entry, position, isAtFront);

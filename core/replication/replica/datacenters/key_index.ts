@@ -6,7 +6,14 @@
  * usually the replication delay between the datacenters.
  */
 import { decodeLatin1, equalBytes } from "../../../lib/bytes.ts";
-import { CONTINUES_KEY, continuesKey, EffectKind, type EntryId, marksExpired } from "../../../effects/effect.ts";
+import {
+  CONTINUES_KEY,
+  continuesKey,
+  EffectKind,
+  type EntryId,
+  EVICTED,
+  marksExpired,
+} from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
@@ -174,7 +181,7 @@ export class KeyIndex {
           this.#addKey(key, kind, flags, sum, time, position);
           if (expiresAt !== undefined) this.#keys.setExpiry(key, expiresAt, time);
         });
-      } else {
+      } else if (effects.firstElement !== EVICTED) {
         effects.forEachKey((database, bytes, start, end) => {
           const key = this.#keys.find(database, bytes, start, end, false);
           if (key !== NO_RECORD) this.#keys.addSnapshot(key, position, this.#log.oldest);

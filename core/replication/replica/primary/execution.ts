@@ -2,12 +2,13 @@
  * Connects the datastore's answer to the client request that caused it. A Redis server answers asynchronously, so the
  * primary has to remember which request each command belongs to, and which node is waiting for the reply.
  */
-import { CommandKind } from "../../../effects/effect.ts";
+import { type ClientCommand, CommandKind } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Reply } from "../../../pipeline/reply.ts";
 import { DatastoreCall } from "../base/datastore_link.ts";
 import type { UseWatcher } from "../base/home_host.ts";
 import type { KeySampler, RunningSample } from "../base/log_node.ts";
+import type { EvictedKeys } from "../eviction/evicted_keys.ts";
 import type { LogRequest } from "../../messages/messages.ts";
 import { BatchedRequest } from "../../messages/batched_request.ts";
 
@@ -30,6 +31,9 @@ export class Execution extends DatastoreCall {
   #isKept = false;
   #sample: RunningSample | undefined;
   #onEffects: ReturnType<UseWatcher["begin"]>;
+  /** Set if the log has other datacenters. `#existing` has those keys of the command that are known to exist. */
+  #evicted: EvictedKeys | undefined;
+  #existing: Set<string> | undefined;
 
   constructor(primary: ExecutionOwner) {
     super();
@@ -40,8 +44,14 @@ export class Execution extends DatastoreCall {
     this.#from = from;
     this.#request = request;
     this.isAnswered = this.isLate = this.#isKept = false;
-    this.#onEffects = undefined;
+    this.#onEffects = this.#evicted = this.#existing = undefined;
   }
+  /** To be called just before the datastore gets `command`, if the log has other datacenters. */
+  guard(evicted: EvictedKeys, command: ClientCommand): void {
+    this.#evicted = evicted;
+    if (evicted.isActive) evicted.beforeCommand(command, this.#found);
+  }
+  readonly #found = (names: Set<string> | undefined): void => void (this.#existing = names);
   /** To be called after `begin`, if the log has other datacenters. */
   watch(uses: UseWatcher | undefined): void {
     const { command } = this.#request;
@@ -56,7 +66,10 @@ export class Execution extends DatastoreCall {
   override executed(reply: Reply | undefined, effects: EffectList): void {
     this.#sample?.executed(effects);
     this.#onEffects?.(effects);
+    const evicted = this.#evicted;
+    const incomplete = evicted?.isActive ? evicted.findIncomplete(effects, this.#existing) : undefined;
     this.#primary.executed(this.#from, this.#request, reply, effects, this.isLate);
+    if (incomplete !== undefined) evicted!.complete(incomplete);
     this.#end();
   }
   failed(): void {

@@ -91,6 +91,8 @@ const WITHOUT_KEYS: ReadonlySet<CommandKind> = new Set([
   CommandKind.HandOver,
   CommandKind.Fence,
   CommandKind.Discard,
+  CommandKind.ListMoving,
+  CommandKind.FetchMoving,
 ]);
 const REFUSED: Outcome = { type: "refused" };
 const UNKNOWN: Outcome = { type: "unknown" };

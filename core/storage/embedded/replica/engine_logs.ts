@@ -123,6 +123,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
     if (except !== undefined) return;
     this.hasReplicas = false;
     this.memory.setPeerLimit(Infinity);
+    this.memory.postponeEvictions(false);
     expiry.mode = ExpiryMode.Remove;
     expiry.homes = undefined;
   }

@@ -44,6 +44,9 @@ export class EngineMemory implements DatastoreMemory {
   setPeerLimit(bytes: number): void {
     this.#engine.eviction.peerLimit = bytes;
   }
+  postponeEvictions(arePostponed: boolean): void {
+    this.#engine.eviction.isPostponed = arePostponed;
+  }
   noteReads(isWanted: boolean): void {
     this.#engine.usage.reads.restart(isWanted && this.#engine.eviction.ranksByUse);
   }
@@ -138,6 +141,6 @@ export class EngineRangeMemory implements RangeMemory, EvictionScope {
     return Math.min(Math.floor(scale * this.#engine.eviction.rankOf(dataset, id)), Number.MAX_SAFE_INTEGER);
   }
   #owns({ keyspace, number }: Dataset, id: number): boolean {
-    return this.#range.owns(keyspace.records.nameOf(id), number) && !keyspace.isAway(id);
+    return this.#range.owns(keyspace.records.nameOf(id), number) && !keyspace.isPinned(id);
   }
 }

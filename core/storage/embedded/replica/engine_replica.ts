@@ -112,7 +112,12 @@ export abstract class EngineReplica extends SequentialReplica implements Replica
 
   /** The logged form of a removal that no client has asked for. */
   protected removal(effect: Effect, isEvicted = false): Effect {
-    return !isEvicted && this.#range.isShared ? asExpired(effect) : effect;
+    if (isEvicted) return this.#range.evictionOf?.(effect) ?? effect;
+    return this.#range.isShared ? asExpired(effect) : effect;
+  }
+  has({ database, key }: KeyName): boolean {
+    const { engine } = this.#parts;
+    return database < engine.databases && engine.dataset(database).index.idOf(encodeLatin1(key)) !== 0;
   }
   expiredPart(removal: Effect, wallMs: number): readonly Effect[] {
     const { engine } = this.#parts;

@@ -47,6 +47,12 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
   assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
 });
 
+Deno.test("DatacenterResync sends the absence of an evicted key only if the other side's value is outdated", () => {
+  const { replica, next } = setUp(["A1 SET a", "A1 SNAPSHOT s A1:1"]);
+  Object.assign(replica.node, { eviction: { mayBeEvicted: () => true } });
+  assertEquals(next().copies, [effectOf("VALUE a")]);
+});
+
 Deno.test("DatacenterResync makes the highest claim to keys whose changes were dropped", () => {
   const { next } = setUp(["A1 SET a", "A1 SNAPSHOT s A1:1"], { dropped: 2 });
   assertEquals(next().claims, [Claim.Lost, Claim.None]);

@@ -110,6 +110,7 @@ export class FakeMemory implements DatastoreMemory {
   setPeerLimit(bytes: number): void {
     this.peerLimit = bytes;
   }
+  postponeEvictions(): void {}
   noteReads(isWanted: boolean): void {
     this.notesReads = isWanted;
   }
