@@ -42,6 +42,8 @@ export interface KeyChangesNode {
   readonly pubsub: { readonly announcer: Announcer };
   readonly clock: Clock;
   readonly rackData: Pick<RackData, "isCurrent">;
+  /** True if clients can read keys at their home that this datacenter has evicted, and so sees no changes of. */
+  readonly mayLackCopies: boolean;
   /** This node and the others. */
   readonly coordinator: { readonly cluster: { readonly replicas: readonly Replica[] } };
 }
@@ -113,7 +115,7 @@ export class KeyChanges {
     const { tracking, gate, dataStore, clock, parts: { protocol }, coordinator: { cluster } } = this.#node;
     const codec = protocol.pubsub?.datastoreChanges;
     if (codec === undefined) return;
-    this.#announce(ownRackChannel, tracking.isUsed && this.#node.rackData.isCurrent);
+    this.#announce(ownRackChannel, tracking.isUsed && this.#node.rackData.isCurrent && !this.#node.mayLackCopies);
     const before = this.#receivers;
     const receivers = this.#receivers = new Map<Replica, number>();
     const isReporting = dataStore.reportsChanges === true;

@@ -32,6 +32,26 @@ async function assertOn(world: Regions, machines: readonly Machine[], command: s
   assertEquals(await read(), machines.map(() => expected), command);
 }
 
+/** `send` returns what has arrived a second later, with spaces between the lines. */
+async function connectRaw(world: Regions, { host, clientPort: port }: Machine) {
+  const connection = await world.network.connect({ kind: "tcp", host, port }, 1000);
+  let received = "";
+  const read = async (buffer = new Uint8Array(1 << 16)) => {
+    for (let count; (count = await connection.read(buffer)) !== null;) received += decodeLatin1(buffer, 0, count);
+  };
+  read().catch(() => {}); // The test has closed the connection.
+  return {
+    async send(text: string): Promise<string> {
+      for (let rest = encodeLatin1(text); rest.length > 0;) rest = rest.subarray(await connection.write(rest));
+      await world.sleep(1000);
+      const lines = received.replaceAll("\r\n", " ").trim();
+      received = "";
+      return lines;
+    },
+    [Symbol.dispose]: () => connection.close(),
+  };
+}
+
 /** Makes `us` evict the keys: a server is told to, and an engine is filled. */
 async function evict(world: Regions, ...keys: string[]): Promise<void> {
   const [us, [eu]] = [world.in("us"), world.in("eu")];
@@ -195,6 +215,19 @@ for (const store of ["file", "redis"] as const) {
   });
 }
 
+testCache("a client that caches a home's key hears of its deletion, although the copy is evicted", {
+  flags: { copies: "1" },
+  size: 1,
+}, async (world, eu, us) => {
+  await call(eu, "SET h:a 1");
+  await evict(world, "h:a");
+  using cache = await connectRaw(world, us);
+  await cache.send("HELLO 3\r\nCLIENT TRACKING ON\r\n");
+  assertMatch(await cache.send("GET h:a\r\n"), /\$1 1$/);
+  await call(eu, "DEL h:a");
+  assertEquals(await cache.send(""), ">2 $10 invalidate *1 $3 h:a");
+});
+
 testCache("a full datacenter without eviction keeps all keys, and stops no other", {
   flags: { copies: "1" },
   size: 1,
@@ -215,14 +248,9 @@ testCache("Memcached's counters survive a datacenter's eviction", {
   flags: { copies: "1", data_store: "memcached" },
   size: 1,
 }, async (world, eu, us) => {
-  const send = async ({ host, clientPort: port }: Machine, text: string) => {
-    const connection = await world.network.connect({ kind: "tcp", host, port }, 1000);
-    for (let rest = encodeLatin1(text); rest.length > 0;) rest = rest.subarray(await connection.write(rest));
-    await world.sleep(1000);
-    const buffer = new Uint8Array(1 << 16);
-    const reply = decodeLatin1(buffer, 0, await connection.read(buffer) ?? 0);
-    connection.close();
-    return reply.replaceAll("\r\n", " ").trim();
+  const send = async (machine: Machine, text: string) => {
+    using client = await connectRaw(world, machine);
+    return await client.send(text);
   };
   await send(eu, ["a", "b", "h:c"].map((key) => `set ${key} 0 0 3\r\n100\r\n`).join(""));
   for (const round of range(12)) {
