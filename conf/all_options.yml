@@ -169,6 +169,10 @@ dyn_o_mite:
   # default is true.
   #auto_keep_together: false
 
+  # The keys that every datacenter reads and writes itself, as in dynomite merge. The node adds a rule
+  # for each entry that has none. Removing an entry leaves its rule.
+  #merge:
+
   # Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and keeps a
   # pipeline's writes in order. False is faster. Give all nodes the same value.
   #atomic_commands: true

@@ -3,6 +3,7 @@
  * `--help`, the manual and all_options.yml: it says in whole sentences what the option does, and the effect of raising
  * and lowering it. schema.ts has the defaults and the valid values.
  */
+import type { HomeKeys } from "../../core/contracts/homes.ts";
 import type { Consistency } from "../../core/pipeline/consistency.ts";
 import type { OutputLimits } from "../../core/pipeline/output_limits.ts";
 import type { Address } from "../../core/system/transport.ts";
@@ -221,6 +222,11 @@ export type Conf = {
    * true.
    */
   readonly autoKeepTogether: boolean;
+  /**
+   * `merge`: The keys that every datacenter reads and writes itself, as in dynomite merge. The node adds a rule for each
+   * entry that has none. Removing an entry leaves its rule.
+   */
+  readonly merge: readonly HomeKeys[] | undefined;
   /**
    * `atomic_commands`: Makes MGET, MSET, DEL, UNLINK, EXISTS and TOUCH atomic across shards at quorum levels, and keeps
    * a pipeline's writes in order. False is faster. Give all nodes the same value.

@@ -3,6 +3,14 @@
  * knows nothing of options, lines or files: schema.ts is the table of options, parse.ts reads files. Flags use the same
  * types, so `-m 5` and `mbuf_size: 5` fail with the same words.
  */
+import {
+  argumentOf,
+  type HomeKeys,
+  PREFIX_BYTES_MAX,
+  printableStartOf,
+  textOfPrefix,
+} from "../../core/contracts/homes.ts";
+import { decodeLatin1, encode } from "../../core/lib/bytes.ts";
 import { WORKERS_MAX } from "../../core/ring/worker_tokens.ts";
 import { formatBytes, parseBytes } from "../../core/lib/amounts.ts";
 import { Consistency, consistencyNames, parseConsistency } from "../../core/pipeline/consistency.ts";
@@ -276,6 +284,24 @@ export const peerAddresses: ValueType<readonly Address[]> = {
     return addresses.find((address) => address instanceof Problem) ?? addresses as Address[];
   },
   format: (addresses) => addresses.map(formatAddress).join(),
+};
+
+/** The arguments of several `dynomite merge` commands. */
+export const mergedKeys: ValueType<readonly HomeKeys[]> = {
+  expected: "prefixes, --db N or --all, separated by commas, such as session:,--db 1",
+  brief: "prefixes, --db N or --all, separated by commas",
+  parse(written) {
+    const all = written.split(",").map((entry) => entry.trim()).map((entry): HomeKeys | Problem => {
+      const [database, prefix] = [/^--db[ =](\d{1,3})$/.exec(entry)?.[1], decodeLatin1(encode(entry))];
+      if (entry === "--all") return { type: "all" };
+      if (database !== undefined) return { type: "database", database: Number(database) };
+      if (entry.endsWith("*")) return mismatch(mergedKeys.expected, entry, "a prefix is not a pattern");
+      const isPrefix = /^[^-]/.test(entry) && printableStartOf(entry) === entry && prefix.length <= PREFIX_BYTES_MAX;
+      return isPrefix ? { type: "prefix", prefix } : mismatch(mergedKeys.expected, entry);
+    });
+    return all.find((keys) => keys instanceof Problem) ?? all as HomeKeys[];
+  },
+  format: (all) => all.map((keys) => keys.type === "prefix" ? textOfPrefix(keys.prefix) : argumentOf(keys)).join(),
 };
 
 /** `host:port`, or the absolute path of a unix socket. */

@@ -78,6 +78,7 @@ export function nodeOptions(
     autoKeepTogether: conf.autoKeepTogether,
     atomicCommands: conf.atomicCommands,
     strictOrder: conf.strictOrder,
+    merged: conf.merge,
     privateCopies: privateCopiesOf(conf),
     topology,
     peers: {

@@ -23,7 +23,7 @@ import type { Capacity, Memory } from "../contracts/capacity.ts";
 import type { AutomaticBody, ClusterEvent, GroupStatus } from "../reports/admin_bodies.ts";
 import type { AutomaticGroup } from "../contracts/automatic_groups.ts";
 import type { Advice, KeyGroups } from "../contracts/key_groups.ts";
-import type { HomeChange, HomeOutcome, HomeRule } from "../contracts/homes.ts";
+import type { HomeChange, HomeKeys, HomeOutcome, HomeRule } from "../contracts/homes.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { ClockStatus } from "../reports/clocks.ts";
@@ -110,9 +110,10 @@ export interface KeyPlan {
 }
 
 export interface AdminNode extends NodeView {
-  readonly time: { readonly status: ClockStatus };
+  readonly time: { readonly status: ClockStatus; roundTripMsTo(datacenter: string): number | undefined };
   readonly settings: NodeView["settings"] & { readonly credentials?: CredentialSharing | undefined };
   readonly options: FixedOptions & {
+    readonly merged?: readonly HomeKeys[] | undefined;
     readonly poolName: string;
     readonly hash: string;
     readonly hashTag: string | undefined;

@@ -1,4 +1,5 @@
 /** The metrics of `/metrics` about each other datacenter. A figure that isn't known is left out. */
+import { restricts } from "../contracts/homes.ts";
 import type { DatacenterFigures, DatacenterStatus } from "../reports/datacenter_status.ts";
 import type { AdminNode } from "./admin_node.ts";
 import type { MetricsText } from "./metrics_text.ts";
@@ -49,7 +50,7 @@ export function writeDatacenters({ topology, datacenters, homes: { rules } }: Ad
     "Conflicts between datacenters at this node's primaries.",
   )
     .add(settling?.conflicts ?? 0);
-  out.family("dynomite_home_rules", "gauge", "Rules that give keys a home.").add(rules.length);
+  out.family("dynomite_home_rules", "gauge", "Rules that give keys a home.").add(rules.filter(restricts).length);
   out.family("dynomite_home_rules_moving", "gauge", "Rules whose home is changing, so that their keys aren't served.")
     .add(rules.filter(({ isMoving }) => isMoving).length);
 }

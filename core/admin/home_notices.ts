@@ -8,12 +8,15 @@ import {
   HomeTable,
   isDatacenter,
   MERGED,
+  ruleNameOf,
 } from "../contracts/homes.ts";
 import { amount, duration } from "../lib/amounts.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
+import type { NodeReport } from "../reports/node_report.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { describeRule, inOrder } from "./homes.ts";
+import { adviseMerging, noticesOfRefusals } from "./merge_advice.ts";
 
 /** Requests wait this long for a move, and then fail. */
 const STUCK_MS = 5_000;
@@ -22,6 +25,7 @@ const SHOWN = 4;
 
 export function noticesOfHomes(node: AdminNode): Notice[] {
   const rules = inOrder(node.homes.rules);
+  const [table, traffic] = [new HomeTable(rules), reportedIn(node, ({ homeTraffic }) => homeTraffic && [homeTraffic])];
   const problems = rules.flatMap((rule): Notice[] => {
     const { state, reason, remedy } = findProblem(rule, node) ?? {};
     return state
@@ -32,7 +36,9 @@ export function noticesOfHomes(node: AdminNode): Notice[] {
   return [
     ...problems.slice(0, SHOWN),
     ...problems.length > SHOWN ? [{ ...problems[SHOWN]!, text: more, remedy: undefined }] : [],
-    ...findNeeds(contestedIn(node), new HomeTable(rules)).slice(0, SHOWN),
+    ...noticesOfRefusals(traffic, rules).slice(0, SHOWN),
+    ...findOverruled(node, rules),
+    ...findNeeds(reportedIn(node, ({ contested }) => contested), table).slice(0, SHOWN),
     ...[...Map.groupBy(rules.filter(({ isMoving }) => !isMoving), ({ home }) => home)].map(([home, rules]) => {
       const rest = rules.length > SHOWN ? `, and ${rules.length - SHOWN} more (dynomite home --list)` : "";
       const keys = rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys)).join(", ");
@@ -41,10 +47,35 @@ export function noticesOfHomes(node: AdminNode): Notice[] {
         name: home || null,
         state: home === MERGED ? "merged" : "home",
         problem: false,
-        text: `${home === MERGED ? "all datacenters merge" : `${home} is the home of`} ${keys}${rest}`,
+        text: `${home === MERGED ? "all datacenters merge" : `${home} is the home of`} ${keys}${rest}` +
+          (home === MERGED ? "" : describeDistance(home!, node)),
       };
     }),
+    ...adviseMerging(traffic, table).slice(0, SHOWN),
   ];
+}
+
+/** A node knows only its own round trips. */
+function describeDistance(home: string, { topology: { datacenters, local }, time }: AdminNode): string {
+  const others = local.datacenter === home ? datacenters.map(({ name }) => name) : [local.datacenter];
+  const trips = others.filter((name) => name !== home).flatMap((name) => {
+    const ms = time.roundTripMsTo(name === local.datacenter ? home : name);
+    return ms === undefined ? [] : `${ms} ms from ${name}`;
+  });
+  return trips.length === 0 ? "" : `; requests run there, with a round trip of ${trips.join(" and ")}`;
+}
+
+/** The entries of the option `merge` whose keys have a home. */
+function findOverruled({ options: { merged = [] } }: AdminNode, rules: readonly HomeRule[]): Notice[] {
+  const names = new Set(merged.map(ruleNameOf));
+  return rules.filter(({ keys, home }) => isDatacenter(home) && names.has(ruleNameOf(keys))).map(({ keys, home }) => ({
+    about: "keys",
+    name: home,
+    state: "overruled",
+    problem: false,
+    text: `the option merge names ${describeKeys(keys)}, but a rule makes ${home} their home`,
+    remedy: `To merge them: ${homeCommand(keys, MERGED)}`,
+  }));
 }
 
 interface HomeProblem {
@@ -80,11 +111,16 @@ export function findProblem(rule: HomeRule, { logs, topology, homeMoves, clock }
 
 type Reported = ContestedKeys & { readonly datacenter: string };
 
-function contestedIn({ topology, insight, states, datacenters }: AdminNode): Reported[] {
+/** Collects a part of the reports of all nodes that can be reached. */
+function reportedIn<T>(
+  { topology, insight, states, datacenters }: AdminNode,
+  partOf: (report: NodeReport) => readonly T[] | undefined,
+): (T & { readonly datacenter: string })[] {
   return topology.nodes.flatMap((node) => {
     const address = addressOf(node);
     if (states.of(address) === "DOWN" || datacenters.isCutOff(address)) return [];
-    return insight.reportOf(address)?.contested?.map((keys) => ({ ...keys, datacenter: node.datacenter })) ?? [];
+    const report = insight.reportOf(address);
+    return (report && partOf(report))?.map((part) => ({ ...part, datacenter: node.datacenter })) ?? [];
   });
 }
 
@@ -105,8 +141,7 @@ function findNeeds(reported: readonly Reported[], table: HomeTable): Notice[] {
   const groups = Map.groupBy(needs, ({ key }) => prefixes.find((prefix) => key.startsWith(prefix)) ?? "");
   return [...groups].sort(busiestFirst).map(([prefix, all]) => {
     const keys: HomeKeys = prefix === "" ? { type: "all" } : { type: "prefix", prefix };
-    const users = [...Map.groupBy(all, ({ datacenter }) => datacenter)]
-      .sort(busiestFirst).map(([name]) => name);
+    const users = [...new Set(all.map(({ datacenter }) => datacenter))];
     const kinds = Object.entries(dangers).filter(([kind]) => all.some((one) => one.kind === kind));
     const [uses, risks] = [0, 1].map((column) => kinds.map(([, words]) => words[column]).join(" and "));
     const where = users.length > 1 ? users.toSorted().join(" and ") : "several datacenters";
@@ -116,9 +151,19 @@ function findNeeds(reported: readonly Reported[], table: HomeTable): Notice[] {
       state: "homeless",
       problem: false,
       text: `${prefix === "" ? "binary keys" : describeKeys(keys)} are ${uses} in ${where}, so ${risks}`,
-      remedy: `To make them exact: ${homeCommand(keys, users[0]!)}`,
+      remedy: `To make them exact: ${homeCommand(keys, homeFor(all, needs, table))}`,
     };
   });
+}
+/** Keys that share requests need the same home: one that some of them have, or else where most of them are used. */
+function homeFor(some: readonly Reported[], needs: readonly Reported[], table: HomeTable): string {
+  const shares = (a: Reported, b: Reported) => [a.key, ...a.partners ?? []].some((key) => key.startsWith(b.key));
+  const linked = new Set(some);
+  for (const one of linked) for (const other of needs) if (shares(one, other) || shares(other, one)) linked.add(other);
+  const homes = [...linked].flatMap(({ partners = [], database }) =>
+    partners.map((key) => table.ofName({ key, database })?.home)
+  );
+  return homes.find(isDatacenter) ?? [...Map.groupBy(linked, ({ datacenter }) => datacenter)].sort(busiestFirst)[0]![0];
 }
 function areRivals(a: Reported, b: Reported): boolean {
   return a.datacenter !== b.datacenter && a.digests.some((digest) => b.digests.includes(digest));

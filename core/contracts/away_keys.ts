@@ -8,12 +8,23 @@ import { describeKeys, type HomeRule, type HomeTable, restricts } from "./homes.
 /** An error names at most this much of a key. */
 const NAMED_BYTES_MAX = 256;
 
-/** Returns a function that gives a datacenter's `AwayKeys`, or undefined if it is the only home. */
-export function awayKeysBy(table: HomeTable): (datacenter: string) => AwayKeys | undefined {
-  const known = new Map<string, AwayKeys | undefined>();
-  return (datacenter) => {
+/** A request has met an undeclared key, and changed nothing. `rule` is that of the key; undefined if it is merged. */
+export class AwayFailure extends Failure {
+  constructor(readonly rule: HomeRule | undefined, text: string) {
+    super(FailureKind.Keys, "Dynomite", text);
+  }
+}
+
+/**
+ * Returns a function that gives a datacenter's `AwayKeys`, or undefined if it has none. `withMerged` is for a request
+ * from another datacenter, whose writes to merged keys may not have arrived.
+ */
+export function awayKeysBy(table: HomeTable): (datacenter: string, withMerged: boolean) => AwayKeys | undefined {
+  const [plain, strict] = [new Map<string, AwayKeys | undefined>(), new Map<string, AwayKeys | undefined>()];
+  return (datacenter, withMerged) => {
+    const known = withMerged ? strict : plain;
     if (!known.has(datacenter)) {
-      const away = new AwayKeysOf(table, datacenter);
+      const away = new AwayKeysOf(table, datacenter, withMerged && table.hasMerged);
       known.set(datacenter, away.isEmpty ? undefined : away);
     }
     return known.get(datacenter);
@@ -21,19 +32,21 @@ export function awayKeysBy(table: HomeTable): (datacenter: string) => AwayKeys |
 }
 
 class AwayKeysOf implements AwayKeys {
+  readonly hasMerged: boolean;
   readonly #table: HomeTable;
   readonly #datacenter: string;
 
-  constructor(table: HomeTable, datacenter: string) {
+  constructor(table: HomeTable, datacenter: string, hasMerged: boolean) {
+    this.hasMerged = hasMerged;
     this.#table = table;
     this.#datacenter = datacenter;
   }
 
-  readonly #isAway = (rule: HomeRule | undefined): rule is HomeRule =>
-    rule !== undefined && restricts(rule) && (rule.isMoving || rule.home !== this.#datacenter);
+  readonly #isAway = (rule: HomeRule | undefined): boolean =>
+    rule !== undefined && restricts(rule) ? rule.isMoving || rule.home !== this.#datacenter : this.hasMerged;
 
   get isEmpty(): boolean {
-    return !this.#table.rules.some(this.#isAway);
+    return !this.hasMerged && !this.#table.rules.some(this.#isAway);
   }
   has(key: Uint8Array, database: number): boolean {
     return database !== LOCKS_DATABASE && this.#isAway(this.#table.ofKey(key, 0, key.length, database));
@@ -41,17 +54,17 @@ class AwayKeysOf implements AwayKeys {
   refusalOf(key: Uint8Array, database: number): Failure | undefined {
     if (!this.has(key, database)) return undefined;
     const name = JSON.stringify(decode(key.subarray(0, NAMED_BYTES_MAX)));
-    return this.#refusal(`uses the undeclared key ${name}`, this.#table.ofKey(key, 0, key.length, database)!);
+    return this.#refusal(`uses the undeclared key ${name}`, this.#table.ofKey(key, 0, key.length, database));
   }
   refusalWithin(databases: readonly number[] | "all"): Failure | undefined {
     const rule = this.#table.within(databases).find(this.#isAway);
-    return rule && this.#refusal(`would change ${describeKeys(rule.keys)}`, rule);
+    if (rule === undefined) return this.hasMerged ? this.#refusal("would change keys", undefined) : undefined;
+    return this.#refusal(`would change ${describeKeys(rule.keys)}`, rule);
   }
-  #refusal(use: string, { home, isMoving }: HomeRule): Failure {
-    if (isMoving) return new Failure(FailureKind.State, "Dynomite", `The request ${use}, whose home is changing`);
-    const text = `The request runs in ${this.#datacenter}, but ${use}, whose home is ${home}; ` +
-      "declare a key of that home, and use no keys of other homes";
-    return new Failure(FailureKind.Keys, "Dynomite", text);
+  #refusal(use: string, rule: HomeRule | undefined): Failure {
+    if (rule?.isMoving) return new Failure(FailureKind.State, "Dynomite", `The request ${use}, whose home is changing`);
+    const place = rule === undefined ? "which all datacenters merge" : `whose home is ${rule.home}`;
+    return new AwayFailure(rule, `The request runs in ${this.#datacenter}, but ${use}, ${place}; nothing was changed`);
   }
 
   get hasDatabaseRule(): boolean {

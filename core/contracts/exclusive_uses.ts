@@ -10,6 +10,8 @@ export type ExclusiveKind = typeof exclusiveKinds[number];
 export type EffectJudge = (effect: Effect, all: readonly Effect[]) => ExclusiveKind | undefined;
 
 export interface ExclusiveUseCodec {
+  /** True for a plain read, or for a write without a condition, whose reply no application is likely to depend on. */
+  isPlain(request: Request): boolean;
   /**
    * Returns undefined if the request, which is borrowed, can't be such a use. There is no request for a step of a
    * cross-shard transaction.
@@ -28,4 +30,6 @@ export interface ContestedKeys extends KeyName {
   readonly digests: readonly string[];
   /** An estimate of the node's uses. */
   readonly uses: number;
+  /** A few other prefixes whose keys were changed by the same requests. */
+  readonly partners?: readonly string[] | undefined;
 }

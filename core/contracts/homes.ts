@@ -19,6 +19,8 @@ export const KEPT_HOMES = "kept homes";
 /** The `home` of a rule whose keys are merged. No datacenter has this name. */
 export const MERGED = "";
 
+export const PREFIX_BYTES_MAX = 256;
+
 /** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
 export type HomeKeys =
   | { readonly type: "prefix"; readonly prefix: string }
@@ -108,7 +110,7 @@ export function homeCommand(keys: HomeKeys, home: string | null): string {
   if (home === MERGED) return `dynomite merge ${argumentOf(keys)}`;
   return `dynomite home ${argumentOf(keys)} ${home === null ? "--undo" : shellWord(home)}`;
 }
-function argumentOf(keys: HomeKeys): string {
+export function argumentOf(keys: HomeKeys): string {
   if (keys.type !== "prefix") return keys.type === "all" ? "--all" : `--db ${keys.database}`;
   // As an operand, it would be taken for a flag, or for a pattern.
   return (/^-|\*$/.test(keys.prefix) ? "--prefix=" : "") + shellWord(textOfPrefix(keys.prefix));
@@ -131,6 +133,8 @@ export class HomeTable {
   readonly rules: readonly HomeRule[];
   /** False if all datacenters run the requests for all keys. */
   readonly hasHomes: boolean;
+  /** False if every key has a home. */
+  readonly hasMerged: boolean;
   /** By their first byte, longest first. */
   readonly #prefixes = new Array<readonly PrefixRule[] | undefined>(256).fill(undefined);
   readonly #databases = new Map<number, HomeRule | undefined>();
@@ -140,6 +144,7 @@ export class HomeTable {
     this.rules = rules.filter((rule) => !isRemoved(rule));
     this.hasHomes = rules.some(restricts);
     this.#all = rules.filter(restricts).find(({ keys }) => keys.type === "all");
+    this.hasMerged = this.#all === undefined || !this.rules.every(restricts);
     const prefixes: PrefixRule[] = [];
     for (const stored of this.rules) {
       const [{ keys }, rule] = [stored, restricts(stored) ? stored : undefined];
@@ -170,6 +175,12 @@ export class HomeTable {
   /** The rule of the database's keys that have none of the prefixes. */
   ofDatabase(database: number): HomeRule | undefined {
     return this.#databases.size > 0 && this.#databases.has(database) ? this.#databases.get(database) : this.#all;
+  }
+  /** The rule of a script without keys: that of its database, unless some of its keys are used elsewhere. */
+  ofAnyKeyIn(database: number): HomeRule | undefined {
+    const rule = this.ofDatabase(database);
+    const hasException = this.rules.some(({ keys, home }) => keys.type === "prefix" && home !== rule?.home);
+    return hasException && !rule?.isMoving ? undefined : rule;
   }
   /** The rules that can apply to a key of these databases, or of any. */
   within(databases: readonly number[] | "all"): readonly HomeRule[] {

@@ -39,9 +39,11 @@ import type { Stats } from "../stats/stats.ts";
 import { WatchedKeys } from "../frontend/watched_keys.ts";
 import { AtomicCommands } from "./atomic/atomic_commands.ts";
 import { BlockedClient, type BlockedClientParts } from "./blocked_client.ts";
-import { type ClusterView, isUnready } from "./cluster_view.ts";
+import { type ClusterView, isUnready, viewAtHome } from "./cluster_view.ts";
 import { requestHandovers } from "./handover.ts";
 import { HeldMessages } from "./held_messages.ts";
+import { HomeCopies } from "./home_copies.ts";
+import { flushHomes } from "./home_flush.ts";
 import type { HomeRoutes, Route } from "./home_routes.ts";
 import { waitForCopies } from "./copies_wait.ts";
 import type { StateChanges } from "../contracts/cluster_state.ts";
@@ -117,9 +119,12 @@ export class Coordinator implements RequestSink {
   readonly earlyReplies: Pool<ReplyBuffer>;
   readonly #parts: CoordinatorParts;
   readonly #planner: Planner;
-  /** The coordinator for this node's own datacenter, and those for the others by their names. */
+  /** The coordinator for this node's own datacenter. */
   readonly #own: Coordinator;
+  /** Those for the others by their names: for requests without merged keys, and with them. */
   readonly #remote = new Map<string, Coordinator>();
+  readonly #mixed = new Map<string, Coordinator>();
+  readonly #homeCopies: HomeCopies | undefined;
   readonly #handlers: Pool<ResponseHandler>;
   readonly #merged: Pool<MergedReply>;
   readonly #logs: SpanParts | undefined;
@@ -144,7 +149,7 @@ export class Coordinator implements RequestSink {
   #wall = 0;
   #wallReadAt = NaN;
 
-  constructor(cluster: ClusterView, planner: Planner, parts: CoordinatorParts, own?: Coordinator) {
+  constructor(cluster: ClusterView, planner: Planner, parts: CoordinatorParts, own?: Coordinator, usesMerged = true) {
     this.cluster = cluster;
     this.#own = own ?? this;
     this.#planner = planner;
@@ -173,7 +178,7 @@ export class Coordinator implements RequestSink {
       clock,
       logger,
       tags: parts.logs.partitioner,
-      away: () => this.#own.homes?.awayFrom(parts.logs!.router.home),
+      away: () => this.#own.homes?.awayFrom(parts.logs!.router.home, usesMerged),
       hasOneRange: () => !this.cluster.partitioned,
       hasOneKeyspace: () => this.cluster.keyspace !== "private",
       refusesPrivateCopies: () =>
@@ -198,8 +203,13 @@ export class Coordinator implements RequestSink {
         return relayToAll(message, this.#relay);
       },
     };
+    this.#homeCopies = own === undefined ? this.#logs && new HomeCopies(this.#logs, planner) : own.#homeCopies;
     this.#tries = protocol.spanning && this.#logs &&
-      new TryParts(this.#logs, planner, this.#scriptContext!, (plan) => this.#primaryOf(plan));
+      new TryParts(this.#logs, planner, this.#scriptContext!, (plan) => this.#primaryOf(plan), {
+        routes: () => this.#own.homes,
+        copies: this.#homeCopies!,
+        partsAt: ({ route, isMixed }) => this.#own.#at(route, isMixed).#tries!,
+      });
     this.#atomic = this.#logs &&
       new AtomicCommands({ span: this.#logs, planner, send: this.#sendDeferred }, this.#merged);
     this.#datacenterReads = this.#logs && new DatacenterReads(this.#logs, planner);
@@ -227,17 +237,25 @@ export class Coordinator implements RequestSink {
 
   /** Plans all later requests with this view. */
   useCluster(cluster: ClusterView): void {
-    for (const coordinator of [this, ...this.#remote.values()]) coordinator.cluster = cluster;
+    this.cluster = cluster;
+    for (const [home, coordinator] of [...this.#remote, ...this.#mixed]) {
+      coordinator.cluster = viewAtHome(cluster, home);
+    }
   }
-  #at(route: Route): Coordinator {
+  #at(route: Route, isMixed = false): Coordinator {
     if (route === undefined) return this;
-    let coordinator = this.#remote.get(route);
+    const known = isMixed ? this.#mixed : this.#remote;
+    let coordinator = known.get(route);
     if (coordinator === undefined) {
-      const logs = { ...this.#parts.logs!, router: this.#parts.logs!.router.to!(route) };
-      this.#remote.set(
-        route,
-        coordinator = new Coordinator(this.cluster, this.#planner, { ...this.#parts, logs }, this),
+      const logs = { ...this.#parts.logs!, router: this.#parts.logs!.router.to!(route, isMixed) };
+      coordinator = new Coordinator(
+        viewAtHome(this.cluster, route),
+        this.#planner,
+        { ...this.#parts, logs },
+        this,
+        isMixed,
       );
+      known.set(route, coordinator);
     }
     return coordinator;
   }
@@ -259,6 +277,9 @@ export class Coordinator implements RequestSink {
   awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
     return this.#datacenterReads?.awaits(request, client, isFollowed, this.cluster) ?? false;
   }
+  awaitsHomes(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
+    return this.homes !== undefined && this.#homeCopies!.awaits(request, client, isFollowed, this.homes);
+  }
   awaitsTurn(request: Request, client: Client): boolean | Failure | Permit {
     return this.#stateRequests?.awaits(request, client) ?? false;
   }
@@ -269,12 +290,7 @@ export class Coordinator implements RequestSink {
   }
 
   submit(received: Request, client: Client): void {
-    const routes = this.homes?.splitRoutesOf(received, client);
-    if (routes !== undefined) return this.#splitByHome(received, client, routes);
-    const route = this.homes?.take(received, client);
-    if (route !== undefined) {
-      return route instanceof Failure ? this.fail(received, client, route) : this.#at(route).submit(received, client);
-    }
+    if (this.homes !== undefined && this.#submitToHomes(received, client, this.homes)) return;
     this.commandCounts[received.command.id]!++;
     const { tracing } = this.#parts;
     const request = received.command.scripts === undefined ? received : this.#withScript(received, client);
@@ -351,6 +367,28 @@ export class Coordinator implements RequestSink {
         return;
       }
     }
+  }
+
+  /** Returns false if the request is for this datacenter alone. */
+  #submitToHomes(request: Request, client: Client, homes: HomeRoutes): boolean {
+    const routes = homes.splitRoutesOf(request, client);
+    if (routes !== undefined) return (this.#splitByHome(request, client, routes), true);
+    const route = homes.flushRoutesOf(request, client) ?? homes.take(request, client);
+    if (route === undefined) return false;
+    if (route instanceof Failure) this.fail(request, client, route);
+    else if (typeof route !== "string") this.#flushHomes(request, client, route);
+    else if (client.replies.order.mixedRoute !== route || !homes.usesKeys(request, client)) {
+      this.#at(route).submit(request, client);
+    } else this.#homeCopies!.submitMixed(request, client, route, () => this.#at(route, true).submit(request, client));
+    return true;
+  }
+  #flushHomes(borrowed: Request, client: Client, routes: readonly Route[]): void {
+    const homes = routes.map((route) => this.#at(route, true).#logs!);
+    this.commandCounts[borrowed.command.id]!++;
+    this.#recordFlush(borrowed, client);
+    client.replies.order.beginWrite();
+    const flush = (own: SpanParts, request: Request) => flushHomes(own, homes, this.#planner, request, client.session);
+    void this.#withAllKeys(borrowed, client.replies, flush);
   }
 
   #recordFlush(request: Request, { remote, session }: Client): void {
@@ -541,7 +579,7 @@ export class Coordinator implements RequestSink {
     if (route instanceof Failure) return route;
     const plan = new Plan();
     this.#planner.plan(request, client.session, this.cluster, plan);
-    return plan.action === Action.Refuse ? plan.failure : this.#own.#at(route).#primaryOf(plan);
+    return plan.action === Action.Refuse ? plan.failure : this.#own.#at(route, true).#primaryOf(plan);
   };
 
   /** Sends a WATCH, a transaction or a request for several logs. The first two use the link for watched keys. */

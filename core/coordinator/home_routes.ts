@@ -5,13 +5,21 @@
  */
 import { awayKeysBy } from "../contracts/away_keys.ts";
 import { describeKeys, homeCommand, type HomeRule, type HomeTable } from "../contracts/homes.ts";
+import type { KeyName } from "../effects/effect.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
-import { HomeFinder, joinHomes, type RequestHome, TwoHomes } from "../frontend/home_finder.ts";
+import {
+  emptiesKeys,
+  HomeFinder,
+  joinHomes,
+  type RequestHome,
+  rulesOfFlush,
+  TwoHomes,
+} from "../frontend/home_finder.ts";
 import type { Protocol } from "../frontend/protocol.ts";
 import type { Client } from "../frontend/request_sink.ts";
 import { Consistency } from "../pipeline/consistency.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
-import { Access, type Request, Routing, Scope } from "../pipeline/request.ts";
+import { Access, Merge, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
 
 export interface HomeRouteParts {
@@ -20,13 +28,24 @@ export interface HomeRouteParts {
   datacenter(): string;
   /** "absent": the datacenter has no replicas. "down": this node reaches none of them. */
   stateOf(datacenter: string): "up" | "down" | "absent";
+  /** True if this datacenter has evicted keys. */
+  hasEvicted(): boolean;
   levelOf(request: Request, session: Session): Consistency;
   /** The datacenters that a move is waiting for, as far as this node knows. */
   awaitedBy(rule: HomeRule): readonly string[];
+  /** Sees each request for keys with a home, which is borrowed, and those that are refused for having two. */
+  readonly traffic: { add(request: Request, isDistant: boolean): void; addRefused(homes: TwoHomes): void };
 }
+type RoutedClient = Pick<Client, "session" | "watchedKeys" | "replies">;
 
 /** Another datacenter's name; undefined for this one. */
 export type Route = string | undefined;
+
+/** Where a script runs next, after it has met keys that it couldn't use. */
+export interface ScriptRoute {
+  readonly route: Route;
+  readonly isMixed: boolean;
+}
 
 const watchedElsewhere = new Failure(
   FailureKind.Keys,
@@ -39,6 +58,8 @@ export class HomeRoutes {
   readonly #parts: HomeRouteParts;
   readonly #finder: HomeFinder;
   readonly #awayFrom: ReturnType<typeof awayKeysBy>;
+  /** After `#find`: true if the request uses merged keys. */
+  #usesMerged = false;
 
   constructor(table: HomeTable, parts: HomeRouteParts) {
     this.#table = table;
@@ -52,36 +73,94 @@ export class HomeRoutes {
     const { order } = client.replies;
     // WAIT counts the replicas that the client's last write went to.
     if (request.command.awaitsCopies === true) return order.writeRoute;
-    const route = this.routeOf(request, client);
-    if (route instanceof Failure || request.command.routing === Routing.Local && !this.#executed(request, client)) {
-      return route;
-    }
+    const found = this.#find(request, client);
+    const route = this.#routeTo(found, request, client);
+    if (found instanceof TwoHomes) this.#parts.traffic.addRefused(found);
+    if (route instanceof Failure || !this.usesKeys(request, client)) return route;
     order.route = route;
+    order.mixedRoute = this.#isMixed(request, client) ? route : undefined;
+    if (found !== undefined) this.#parts.traffic.add(this.#executed(request, client) ?? request, route !== undefined);
     if (request.command.access !== Access.Read && request.command.byPrimary !== "watch") order.writeRoute = route;
     return route;
   }
   /** Where the request has to run, or why it can't. */
-  routeOf(request: Request, client: Pick<Client, "session" | "watchedKeys" | "replies">): Route | Failure {
+  routeOf(request: Request, client: RoutedClient): Route | Failure {
     return this.#routeTo(this.#find(request, client), request, client);
   }
-  /**
-   * The route of each key of Memcached's `get`, if they differ. It isn't atomic anyway, and client libraries put
-   * unrelated keys into one.
-   */
-  splitRoutesOf(request: Request, client: Client): readonly (Route | Failure)[] | undefined {
-    const { command, argCount, keyArg, bytes, scope } = request;
-    const isSplit = command.routing === Routing.Split && this.#parts.protocol.transactions === undefined;
-    if (!isSplit || argCount - keyArg < 2 || scope !== Scope.Ring) return undefined;
-    const routeAt = (arg: number) =>
-      this.#routeTo(this.#table.ofKey(bytes, request.argStart(arg), request.argEnd(arg), 0), request, client);
-    const routes = Array.from({ length: argCount - keyArg }, (_, i) => routeAt(keyArg + i));
-    return routes.every((route) => route === routes[0]) ? undefined : routes;
+  /** The other datacenter in which the request would use merged keys, if there is one. */
+  mixedRouteOf(request: Request, client: RoutedClient): Route {
+    if (!this.#table.hasMerged || this.#isSplit(request, client)) return undefined;
+    const found = this.#find(request, client);
+    const route = this.#isMixed(request, client) ? this.#routeTo(found, request, client) : undefined;
+    return route instanceof Failure ? undefined : route;
   }
-  #routeTo(
-    found: RequestHome,
-    request: Request,
-    client: Pick<Client, "session" | "watchedKeys" | "replies">,
-  ): Route | Failure {
+  #isMixed(request: Request, client: RoutedClient): boolean {
+    return this.#usesMerged && !this.#isLocalRead(request, client);
+  }
+  /** False for a request that this node answers, such as PING or a queued command. */
+  usesKeys(request: Request, client: Pick<Client, "session">): boolean {
+    const isLocal = client.session.localOnly || request.command.routing === Routing.Local;
+    return !isLocal || this.#executed(request, client) !== undefined;
+  }
+  /** The route of each key, if the request is divided among datacenters. */
+  splitRoutesOf(request: Request, client: Client): readonly (Route | Failure)[] | undefined {
+    if (!this.#isSplit(request, client)) return undefined;
+    const { argCount, keyArg, bytes, database } = request;
+    const routeAt = (arg: number) =>
+      this.#routeTo(this.#table.ofKey(bytes, request.argStart(arg), request.argEnd(arg), database), request, client);
+    const routes = Array.from({ length: argCount - keyArg }, (_, i) => routeAt(keyArg + i));
+    if (routes.some((route) => route !== routes[0])) return routes;
+    return this.#find(request, client) instanceof TwoHomes ? routes : undefined;
+  }
+  /**
+   * Client libraries put unrelated keys into one MGET or DEL. Memcached's `get` isn't atomic anyway. MSET promises all
+   * or nothing, so it is never divided.
+   */
+  #isSplit(request: Request, client: RoutedClient): boolean {
+    const { command: { routing, merge }, argCount, keyArg, scope } = request;
+    if (routing !== Routing.Split || argCount - keyArg < 2 || scope !== Scope.Ring) return false;
+    if (this.#parts.protocol.transactions === undefined) return true;
+    return merge !== Merge.AllSucceeded && this.#find(request, client) instanceof TwoHomes;
+  }
+  /** The routes to all homes of a flush, in the order of their names, if it has several. */
+  flushRoutesOf(request: Request, client: Client): readonly Route[] | Failure | undefined {
+    if (request.command.routing !== Routing.AllNodes || !emptiesKeys(request)) return undefined;
+    if (!(this.#find(request, client) instanceof TwoHomes)) return undefined;
+    return this.#routesTo(rulesOfFlush(request, this.#table), request, client);
+  }
+  /**
+   * True for SCAN, KEYS and DBSIZE at a quorum level. A snapshot is of this datacenter's copy, so that backups work while
+   * a home is unreachable.
+   */
+  listsKeys(request: Request, { session }: Pick<Client, "session">): boolean {
+    const { routing, spans, cursorArg } = request.command;
+    if (routing !== Routing.AllNodes || spans !== Span.Keys || session.localOnly) return false;
+    const isList = cursorArg !== undefined || this.#parts.protocol.spanning?.keyLists.kindOf(request) !== undefined;
+    return isList && this.#parts.levelOf(request, session) !== Consistency.One;
+  }
+  /** The other homes whose writes such a request needs in this datacenter. None if it runs at the home. */
+  listedRoutesOf(request: Request, client: Client): readonly string[] | Failure {
+    if (this.#find(request, client) !== undefined) return [];
+    const routes = this.#routesTo(this.#table.within([client.session.database]), request, client);
+    return routes instanceof Failure ? routes : routes.filter((route) => route !== undefined);
+  }
+  #routesTo(rules: readonly HomeRule[], request: Request, client: Client): readonly Route[] | Failure {
+    const sorted = rules.toSorted((a, b) => a.home! < b.home! ? -1 : 1);
+    const routes = [...new Set(sorted.map((rule) => this.#routeTo(rule, request, client)))];
+    return routes.find((route) => route instanceof Failure) ?? routes as Route[];
+  }
+  ruleOf(key: KeyName): HomeRule | undefined {
+    return this.#table.ofName(key);
+  }
+  /** `met` has the rules of the undeclared keys that the script has met, and undefined for merged ones. */
+  routeOfScript(request: Request, client: RoutedClient, met: readonly (HomeRule | undefined)[]): ScriptRoute | Failure {
+    const found = met.reduce<RequestHome>(joinHomes, this.#finder.find(request, this.#table));
+    if (found instanceof TwoHomes) this.#parts.traffic.addRefused(found);
+    const route = this.#routeTo(found, request, client);
+    const usesMerged = this.#finder.usesMerged || met.includes(undefined);
+    return route instanceof Failure ? route : { route, isMixed: usesMerged && route !== undefined };
+  }
+  #routeTo(found: RequestHome, request: Request, client: RoutedClient): Route | Failure {
     if (found instanceof TwoHomes) return twoHomes(found);
     const isLocalRead = found !== undefined && this.#isLocalRead(request, client);
     if (found?.isMoving) return isLocalRead ? undefined : this.#moving(found);
@@ -100,8 +179,15 @@ export class HomeRoutes {
     const home = found instanceof TwoHomes || found?.isMoving ? undefined : found?.home ?? undefined;
     return home === this.#parts.datacenter() ? undefined : home;
   }
-  awayFrom(route: Route): AwayKeys | undefined {
-    return this.#awayFrom(route ?? this.#parts.datacenter());
+  /** `usesMerged` is as for `LogRouter.to`. */
+  awayFrom(route: Route, usesMerged: boolean): AwayKeys | undefined {
+    return this.#awayFrom(route ?? this.#parts.datacenter(), !usesMerged);
+  }
+  /** True if the request may meet an undeclared key that it can't use where it runs. */
+  mayMeetAwayKey(request: Request, onlyInScripts: boolean): boolean {
+    const route = this.routeOfKeys(request);
+    const { hasScript, usesMerged } = this.#finder;
+    return (hasScript || !onlyInScripts) && this.awayFrom(route, usesMerged || route === undefined) !== undefined;
   }
   /** The rule for which the request has to wait, because it is moving. */
   movingRuleOf(request: Request, client: Client): HomeRule | undefined {
@@ -112,11 +198,21 @@ export class HomeRoutes {
   #find(request: Request, client: Pick<Client, "session" | "watchedKeys">): RequestHome {
     const { session, watchedKeys } = client;
     const used = session.localOnly ? this.#executed(request, client) : request;
+    this.#usesMerged = false;
     if (used === undefined || request.scope !== Scope.Ring) return undefined;
     used.database = session.database;
+    // The copy of a datacenter that has evicted keys is incomplete.
+    if (this.listsKeys(request, client) && this.#parts.hasEvicted()) {
+      this.#usesMerged = this.#table.hasMerged;
+      return this.#table.within([session.database]).reduce<RequestHome>(joinHomes, undefined);
+    }
     const found = this.#finder.find(used, this.#table);
+    this.#usesMerged = this.#finder.usesMerged;
     if (used === request || watchedKeys?.keys === undefined) return found;
-    return watchedKeys.keys.map((key) => this.#table.ofName(key)).reduce<RequestHome>(joinHomes, found);
+    const watched = watchedKeys.keys.map((key) => this.#table.ofName(key));
+    // A transaction that watches keys can't be sent elsewhere after its script has met a key.
+    this.#usesMerged ||= watched.includes(undefined) || (this.#finder.hasScript && this.#table.hasMerged);
+    return watched.reduce<RequestHome>(joinHomes, found);
   }
   #executed(request: Request, { session }: Pick<Client, "session">): Request | undefined {
     return this.#parts.protocol.transactions?.executedBy(request, session);

@@ -89,7 +89,8 @@ export function scanSteps(cursor: bigint, cluster: ScannedCluster, mayRepeat: bo
   const { replicas, racks, scannedRacks, everywhere } = cluster;
   const named = namedStep(cursor, scannedRacks, mayShorten);
   if (racks.length === 0 || (named === undefined && cursor !== 0n && !mayRepeat)) return [];
-  const first = named ?? stepOf(scannedRacks[firstUp([...racks.keys()], racks, Kinds.Reads)]!, 0, 0n, mayShorten);
+  const order = [...new Set([...everywhere.local, ...racks.keys()])];
+  const first = named ?? stepOf(scannedRacks[order[firstUp(order, racks, Kinds.Reads)]!]!, 0, 0n, mayShorten);
   if (!mayRepeat) return [first];
   const others = everywhere.local.flatMap((index) => {
     const rack = scannedRacks[index]!;

@@ -19,6 +19,9 @@ export function joinHomes(known: RequestHome, next: RequestHome): RequestHome {
 }
 
 export class HomeFinder {
+  /** After `find`: true if the request names a merged key, or may use one other than through a script. */
+  usesMerged = false;
+  hasScript = false;
   readonly #protocol: Pick<Protocol, "findKeys" | "extentOf">;
   readonly #keys = new KeyList();
 
@@ -29,26 +32,45 @@ export class HomeFinder {
   /** The request must have its database. Reads of all keys, such as SCAN, have no home. */
   find(request: Request, table: HomeTable): RequestHome {
     const { command: { routing, namesDatabases, byPrimary }, database } = request;
-    if (routing === Routing.Owner && !namesDatabases) return ruleAt(request, request.keyArg, table);
-    if (routing === Routing.AllNodes) return rulesOfFlush(request, table).reduce<RequestHome>(joinHomes, undefined);
+    this.usesMerged = this.hasScript = false;
+    if (routing === Routing.Owner && !namesDatabases) {
+      return this.#join(undefined, ruleAt(request, request.keyArg, table));
+    }
+    if (routing === Routing.AllNodes) {
+      const rules = rulesOfFlush(request, table);
+      this.usesMerged = rules.length > 0 && table.hasMerged;
+      return rules.find(({ isMoving }) => isMoving) ?? rules.reduce<RequestHome>(joinHomes, undefined);
+    }
     if (routing !== Routing.Owner && routing !== Routing.SameOwner && routing !== Routing.Split) return undefined;
     const keys = this.#keys;
     keys.clear();
     this.#protocol.findKeys(request, keys);
-    let found: RequestHome = keys.count === 0 && keys.hasScript ? table.ofDatabase(database) : undefined;
+    this.hasScript = keys.hasScript;
+    this.usesMerged = !keys.complete && table.hasMerged;
+    let found: RequestHome = keys.count === 0 && keys.hasScript ? table.ofAnyKeyIn(database) : undefined;
     const mayLeaveDatabase = table.hasDatabaseRule && (namesDatabases || byPrimary === "transaction");
     const extent = mayLeaveDatabase || !keys.complete ? this.#protocol.extentOf?.(request) : undefined;
     if (extent === undefined) {
-      for (let i = 0; i < keys.count; i++) found = joinHomes(found, ruleAt(request, keys.args[i]!, table));
+      for (let i = 0; i < keys.count; i++) found = this.#join(found, ruleAt(request, keys.args[i]!, table));
       return found;
     }
     const flushed = extent.commands.flatMap((command) => rulesOfFlush(command, table));
-    return [...extent.keys.map((key) => table.ofName(key)), ...flushed].reduce<RequestHome>(joinHomes, found);
+    for (const key of extent.keys) found = this.#join(found, table.ofName(key));
+    return flushed.reduce<RequestHome>(joinHomes, found);
+  }
+  #join(found: RequestHome, next: HomeRule | undefined): RequestHome {
+    this.usesMerged ||= next === undefined;
+    return joinHomes(found, next);
   }
 }
 
+/** True for a flush that one datacenter can run for all homes (coordinator/home_flush.ts). */
+export function emptiesKeys({ command }: Request): boolean {
+  return isFlush(command) && command.name !== "swapdb";
+}
+
 /** Empty for other commands. */
-function rulesOfFlush(request: Request, table: HomeTable): readonly HomeRule[] {
+export function rulesOfFlush(request: Request, table: HomeTable): readonly HomeRule[] {
   const { command, database } = request;
   if (!isFlush(command)) return [];
   return table.within(command.name === "flushdb" ? [database] : command.name === "swapdb" ? swappedBy(request) : "all");

@@ -114,7 +114,9 @@ export class ReplyQueue implements RetryingSink {
   #wantedCount = -1;
   #wantsProgress = false;
   #onOnlyNewest: (() => void) | undefined;
-  #review: Review | undefined;
+  /** The review of the request that is being submitted, and those of the pending requests by their numbers. */
+  #nextReview: Review | undefined;
+  #reviews: Map<number, Review> | undefined;
   #blocked: BlockedRequest | undefined;
   /** The number of `#blocked`. */
   #blockedNumber = 0;
@@ -196,6 +198,8 @@ export class ReplyQueue implements RetryingSink {
     if (this.order.hasMarks) this.order.add(number);
     this.#submittedAt[number & this.ring.mask] = this.#parts.time.now;
     if (quiet !== 0) this.#quietCount = this.#quiet.set(number, quiet).size;
+    if (this.#nextReview !== undefined) (this.#reviews ??= new Map()).set(number, this.#nextReview);
+    this.#nextReview = undefined;
     return number;
   }
 
@@ -253,25 +257,27 @@ export class ReplyQueue implements RetryingSink {
     this.#retries[number & this.ring.mask] = retry;
   }
 
-  /** Lets `submit` add one request to the empty queue. `review` gets its reply, even if the client has left by then. */
+  /** Lets `submit` add one request. `review` gets its reply, even if the client has left by then. */
   review(submit: () => void, review: Review): void {
     // A request that isn't the oldest is never answered past the queue.
     const barrier = this.pushBarrier();
-    this.#review = review;
+    const outer = this.#nextReview;
+    this.#nextReview = async (reply) => {
+      const failure = await review(reply);
+      return await outer?.(reply) ?? failure;
+    };
     submit();
     this.onReply(barrier, SUPPRESSED);
   }
   #awaitReview(number: number, reply: Reply): boolean {
-    const [review, kept] = [this.#review!, Reply.of(reply.copyBytes(), reply.kind)];
-    this.#review = undefined;
+    const [review, kept] = [this.#reviews!.get(number)!, Reply.of(reply.copyBytes(), reply.kind)];
+    this.#reviews!.delete(number);
     void review(kept).then((failure) => this.onReply(number, failure === undefined ? kept : this.errorReply(failure)));
     return true;
   }
 
   onReply(number: number, reply: Reply): boolean {
-    if (this.#review !== undefined && this.#submittedAt[number & this.ring.mask] !== NO_REQUEST) {
-      return this.#awaitReview(number, reply);
-    }
+    if (this.#reviews?.has(number)) return this.#awaitReview(number, reply);
     if (this.order.hasMarks && this.order.onAnswered(number) && this.#wantsProgress) this.#reportSpace();
     if (this.closed) return false;
     const index = number & this.ring.mask;
@@ -288,7 +294,7 @@ export class ReplyQueue implements RetryingSink {
   }
 
   onFailure(number: number, failure: Failure): void {
-    if (this.closed && this.#review === undefined) return;
+    if (this.closed && !this.#reviews?.has(number)) return;
     const { retries } = this.#parts;
     const retry = this.#retries[number & this.ring.mask]!;
     if (retry !== NO_RETRY && retries.retry(retry, failure, this, number)) return;

@@ -29,6 +29,8 @@ export interface Permit {
 
 /** Receives the requests of all connections. */
 export interface RequestSink {
+  /** Defined while keys have homes. */
+  readonly homes?: unknown;
   /** The request is borrowed until the call returns. Its reply goes to `client.replies`. */
   submit(request: Request, client: Client): void;
   /**
@@ -43,6 +45,8 @@ export interface RequestSink {
    * have arrived. A failure must be passed to `fail`, in place of submitting the request.
    */
   awaitsDatacenters?(request: Request, client: Client, isFollowed: boolean): boolean | Failure;
+  /** Like `awaitsDatacenters`, for each request while there are `homes`. */
+  awaitsHomes?(request: Request, client: Client, isFollowed: boolean): boolean | Failure;
   /** Like `awaitsDatacenters`, for each request with `Command.changesState`. */
   awaitsTurn?(request: Request, client: Client): boolean | Failure | Permit;
   fail?(request: Request, client: Client, failure: Failure): void;

@@ -450,7 +450,7 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
         (!isPeer && request.command.interrupts === true);
       const awaits = !isPeer &&
         ((session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum ||
-          request.command.changesState === true) &&
+          request.command.changesState === true || sink.homes !== undefined) &&
         this.#awaitsCluster(request, next < input.end);
       this.#waitsForOrder = false;
       if (awaits === true || (replies.count > 0 && hasOwnLink)) this.#waitsForReplies = true;
@@ -507,7 +507,8 @@ export class ClientConnection implements Client, Evictable, WriteOwner, ClientQu
     const { sink, node: { gate, levels } } = this.#parts;
     if (gate.isHolding(request, this)) return false;
     const readsAll = (this.session.readConsistency ?? levels.read) === Consistency.EachSafeQuorum;
-    return (readsAll && sink.awaitsDatacenters?.(request, this, isFollowed)) ||
+    return sink.awaitsHomes?.(request, this, isFollowed) ||
+      (readsAll && sink.awaitsDatacenters?.(request, this, isFollowed)) ||
       (request.command.changesState && sink.awaitsTurn?.(request, this)) || false;
   }
 

@@ -146,6 +146,12 @@ export class ClusterClients implements ClusterClientsView, RequestSink {
   awaitsDatacenters(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
     return this.#node.coordinator.awaitsDatacenters?.(request, client, isFollowed) ?? false;
   }
+  get homes(): unknown {
+    return this.#node.coordinator.homes;
+  }
+  awaitsHomes(request: Request, client: Client, isFollowed: boolean): boolean | Failure {
+    return this.#node.coordinator.awaitsHomes?.(request, client, isFollowed) ?? false;
+  }
   awaitsTurn(request: Request, client: Client): boolean | Failure | Permit {
     const permit = this.#node.coordinator.awaitsTurn?.(request, client) ?? false;
     if (typeof permit === "boolean" || !("submit" in permit)) return permit;

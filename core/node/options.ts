@@ -1,4 +1,5 @@
 /** The constructor parameters of a node: its options, and the parts it is built from. */
+import type { HomeKeys } from "../contracts/homes.ts";
 import type { DataOptions } from "../replication/membership/cluster_map_manager.ts";
 import type { PrivateCopies } from "../contracts/spanning.ts";
 import type { Capacity } from "../contracts/capacity.ts";
@@ -84,6 +85,8 @@ export interface NodeOptions extends FixedOptions {
   readonly atomicCommands?: boolean;
   /** The cluster keeps keys together that are used together, if all members have this option. */
   readonly autoKeepTogether?: boolean;
+  /** The option `merge`. */
+  readonly merged?: readonly HomeKeys[] | undefined;
   readonly privateCopies?: PrivateCopies;
   /** The ring at the start. */
   readonly topology: Topology;

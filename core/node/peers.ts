@@ -42,6 +42,7 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly timeouts: { readonly multiplier: number };
   readonly autoGrouping: Pick<AutoGrouping, "report" | "receive" | "advice">;
   readonly logs: Pick<Replication, "hasLogs" | "routing" | "ring" | "members" | "status" | "version" | "update">;
+  readonly homeTraffic: { readonly report: NodeReport["homeTraffic"] };
   readonly contention: Pick<NodeReport, "contested">;
   readonly map: ClusterMapManager;
   readonly ports: { readonly serving: boolean };
@@ -123,6 +124,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     hasLogs: node.logs.hasLogs || undefined,
     advice: node.autoGrouping.advice.length > 0 ? node.autoGrouping.advice : undefined,
     grouping: node.autoGrouping.report,
+    homeTraffic: node.homeTraffic.report,
     contested: node.contention.contested,
     release: OWN_VERSION,
     hasInsight: true,

@@ -94,6 +94,8 @@ export class PendingOrder {
   writeRoute: string | undefined = undefined;
   /** False until the order of the client's requests has mattered. Until then, `add` and `onAnswered` aren't called. */
   hasMarks = false;
+  /** The other datacenter in which the last request for keys uses merged keys (coordinator/home_copies.ts). */
+  mixedRoute: string | undefined = undefined;
   /** More input follows the request that is being submitted. */
   isFollowed = false;
   /** The number of writes in the current pipeline that had to wait for a read, and whether any write ever had to. */
@@ -222,7 +224,7 @@ export class PendingOrder {
   /** No unanswered request has been sent: they wait for a change of the cluster, which mustn't wait for them. */
   get awaitsCluster(): boolean {
     return this.#awaitsCluster ||
-      (this.hasRequest && this.#routes.every(({ count, isPaused }) => count === 0 || isPaused));
+      (this.#requestCount > 0 && this.#routes.every(({ count, isPaused }) => count === 0 || isPaused));
   }
   set awaitsCluster(isWaiting: boolean) {
     this.#awaitsCluster = isWaiting;

@@ -19,11 +19,13 @@ import {
   regex,
   string,
   transform,
+  tuple,
   union,
 } from "valibot";
 import type { Capacity } from "../contracts/capacity.ts";
 import type { Version } from "../contracts/cluster_version.ts";
 import { type Credential, credentialsSchema } from "../contracts/credential.ts";
+import type { HomeTrafficReport } from "../contracts/home_traffic.ts";
 import { type ContestedKeys, exclusiveKinds } from "../contracts/exclusive_uses.ts";
 import { type OptionSummary, type Setting, settingsSchema } from "../contracts/setting.ts";
 import { decode, encode } from "../lib/bytes.ts";
@@ -89,6 +91,7 @@ export interface NodeReport {
   readonly advice?: readonly { readonly name: string | number; readonly rate: number }[] | undefined;
   /** Undefined without the option auto_keep_together. */
   readonly grouping?: GroupingReport | undefined;
+  readonly homeTraffic?: HomeTrafficReport | undefined;
   /** The keys that may need a home (node/homes/contention.ts); undefined if there are none. */
   readonly contested?: readonly ContestedKeys[] | undefined;
   /**
@@ -216,6 +219,11 @@ const report = object({
   handsOver: orUndefined(boolean()),
   advice: orUndefined(array(object({ name: union([string(), number()]), rate: number() }))),
   grouping: orUndefined(groupingReportSchema),
+  homeTraffic: orUndefined(object({
+    distant: array(tuple([string(), number()])),
+    exact: array(string()),
+    refused: array(tuple([string(), string(), number()])),
+  })),
   contested: orUndefined(array(
     object({
       kind: picklist(exclusiveKinds),
@@ -223,6 +231,7 @@ const report = object({
       key: string(),
       digests: array(string()),
       uses: number(),
+      partners: orUndefined(array(string())),
     }),
   )),
   release: orUndefined(number()),

@@ -36,6 +36,8 @@ export interface CoordinatorParts extends JoinParts {
   requiredVersion(): Version;
   /** The nodes that found the cluster together, while it is forming. */
   readFounders?(): string[] | undefined;
+  /** Resolves when a cluster whose members are all in `first` can admit another datacenter, or with the obstacle. */
+  prepareSecondDatacenter?(first: string): Promise<string | undefined>;
   /** Checks the claim of a restarting node against the roster. */
   judge(place: Place, address: string, memberId: string): Answer["verdict"];
 }
@@ -114,6 +116,8 @@ export class JoinCoordinator {
     const reached = await this.#parts.call(address, { type: "hello", ...self });
     if (reached instanceof CallError) return new JoinBlocked(`${self.address} says: ${reached.message}; ${hint}`);
     if (reached.id !== call.id) return new JoinBlocked(`${self.address} reaches another node at ${address}; ${hint}`);
+    const unprepared = call.type === "place" ? await this.#prepareFor(call.wish.datacenter) : undefined;
+    if (unprepared !== undefined) return new JoinBlocked(unprepared);
     const { state } = this;
     const isMember = call.type === "place" && state.members.some((node) => addressOf(node) === address);
     const obstacle = isMember ? undefined : this.#findTurn(state, address);
@@ -130,6 +134,12 @@ export class JoinCoordinator {
       tokens: `${place.tokens}`,
     });
     return place;
+  }
+
+  async #prepareFor(datacenter: string): Promise<string | undefined> {
+    const { datacenter: own, prepareSecondDatacenter } = this.#parts;
+    const isSecond = datacenter !== own && this.state.members.every((member) => member.datacenter === own);
+    return isSecond ? await prepareSecondDatacenter?.(own) : undefined;
   }
 
   #noteWaiting({ address, waiting }: Call & { type: "hello" }): void {

@@ -6,8 +6,10 @@ import { readEffect } from "./log/item_effects.ts";
 
 const EFFECT_BYTES_MAX = 512;
 const FIRST_FLAG = 3;
+const COUNTING = ["incr", "decr", "ma"];
 
 export const exclusiveUses: ExclusiveUseCodec = {
+  isPlain: (request) => !COUNTING.includes(request.command.name) && kindOf(request) === undefined,
   judgeOf(request) {
     const kind = request && kindOf(request);
     return kind && (() => kind);

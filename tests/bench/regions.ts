@@ -116,6 +116,7 @@ function lose({ cluster }: Regions, nodes: readonly ClusterNode[]) {
 async function measureDatacenters(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
   await using regions = await Regions.start("datacenter", TWO_DATACENTERS);
   const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
+  await regions.cluster.runCommand(eu, ["merge", "--all"]);
   await regions.setHome(HOMED, "us");
   for (let round = 0; round < rounds && !stop.aborted; round++) {
     const writers = Object.values(PREFIXES).map((prefix) => [eu, us].map((node) => new Writer(node, prefix)));

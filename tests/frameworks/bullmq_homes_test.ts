@@ -11,7 +11,6 @@ const WAITING_MAX = 200;
 
 Deno.test("BullMQ runs each job once in two regions, through a planned move", async () => {
   await using regions = await Regions.start("datacenter", TWO_DATACENTERS);
-  await regions.setHome("bull:", "eu");
   await using parts = new AsyncDisposableStack();
   const runs = Array.from({ length: JOBS }, () => 0);
   const errors: string[] = [];

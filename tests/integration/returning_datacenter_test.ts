@@ -25,7 +25,7 @@ for (const [flags, count] of [["", 3], [" --workers 2", 2]] as const) {
       const start = (node: Machine, datacenter: string) =>
         node.start(
           `--host ${node.name} --datacenter ${datacenter} --join eu.example --data node.db ` +
-            `--secret 0123456789abcdef --insecure${flags}`,
+            `--secret 0123456789abcdef --insecure --set merge=--all${flags}`,
         ).ready();
       const eu = await network.addMachine("eu.example");
       await start(eu, "eu");

@@ -21,7 +21,10 @@ export async function soakLayout(datacenters: number, nodesPerRack: number): Pro
     distances: distances!,
     copies,
     startOrder: [layout.startOrder[0]!, ...startOrder.slice(layout.copies)],
-    configure: (node, members) => [...layout.configure(node, members), "--datacenter", names[node.index]!],
+    configure: (
+      node,
+      members,
+    ) => [...layout.configure(node, members), "--datacenter", names[node.index]!, "--set=merge=--all"],
   };
 }
 

@@ -406,6 +406,7 @@ export class JoinedNode implements RunningNode {
       clusterId: () => this.node.map.cluster || undefined,
       requiredVersion: () => this.node.logs.version.required,
       readFounders: () => this.#file.founders,
+      prepareSecondDatacenter: (first) => this.node.standingRules.prepareSecondDatacenter(first),
       judge: (place, address, id) => {
         const { members } = this.node.logs;
         return members.standingOf(place, id) === "unlisted"

@@ -98,8 +98,11 @@ export function homesLayout(options: LayoutOptions): Layout {
   const inEu = 3 * options.nodesPerRack;
   const regions = [...Array<string>(inEu).fill("eu"), "us", "us", "us", "ap", "eu"];
   const homes = dialectOf(options).exactPrefixes;
+  const layout = regionsLayout(options, "datacenter", regions, 1);
   return {
-    ...regionsLayout(options, "datacenter", regions, 1),
+    ...layout,
+    // The workload's other keys are written in each datacenter, also during a cut.
+    configure: (node, members) => [...layout.configure(node, members), "--set", "merge=--all"],
     homes,
     planFaults: (options) => planWithHomes(inEu, homes, options),
   };

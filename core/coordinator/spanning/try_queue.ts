@@ -2,20 +2,26 @@
  * Runs a client's scripts that may use undeclared keys (docs/internals/scripts.md):
  *
  *     try at the owner --- done ---> reply
- *            '---------- undone ---> cross-shard transaction ---> reply
+ *            |---------- undone ---> cross-shard transaction ---> reply
+ *            '-- a key with another home ---> the same in that datacenter
  *
  * Invariant: the client has nothing in flight but the head of this queue, so a script that runs again keeps its place.
  * A pipeline stays fast because consecutive requests for one owner share a try.
  */
+import { AwayFailure } from "../../contracts/away_keys.ts";
+import type { HomeRule } from "../../contracts/homes.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import type { ScriptContext, TryCodec, TryOutcome } from "../../contracts/spanning.ts";
+import { decodeLatin1 } from "../../lib/bytes.ts";
 import type { Consistency } from "../../pipeline/consistency.ts";
-import { Failure, type Reply, type ReplySink } from "../../pipeline/reply.ts";
+import { Failure, Reply, type ReplySink } from "../../pipeline/reply.ts";
 import { KeyList, type Request, Routing } from "../../pipeline/request.ts";
 import type { Client } from "../../frontend/request_sink.ts";
 import type { WatchedKeys } from "../../frontend/watched_keys.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
 import { isUnready } from "../cluster_view.ts";
+import type { HomeCopies } from "../home_copies.ts";
+import type { HomeRoutes, ScriptRoute } from "../home_routes.ts";
 import { Action, differentOwners, Plan, type Planner } from "../planner.ts";
 import { exceedsLimits } from "./attempt.ts";
 import type { SpanParts } from "./ranges.ts";
@@ -28,6 +34,15 @@ const SHARED_MAX = 64;
 const SHARED_BYTES_MAX = 256 * 1024;
 /** How often a request is tried again with a key at which it was undone. */
 const MET_KEYS_MAX = 2;
+/** A request can meet a merged key, a home and a second home. More would need rules that keep changing. */
+const MET_RULES_MAX = 3;
+
+/** What a script needs to run in another datacenter. */
+export interface ScriptHomes {
+  routes(): HomeRoutes | undefined;
+  readonly copies: HomeCopies;
+  partsAt(route: ScriptRoute): TryParts;
+}
 
 /** What the queues of all clients share. */
 export class TryParts {
@@ -41,6 +56,7 @@ export class TryParts {
     readonly planner: Planner,
     readonly scripts: ScriptContext,
     readonly primaryOf: (plan: Plan) => Replica,
+    readonly homes: ScriptHomes,
   ) {
     this.codec = span.protocol.spanning!.tries;
   }
@@ -56,10 +72,14 @@ interface Entry {
   state: "new" | "alone" | "skipped" | "undone";
   /** The keys at which it was undone although a try may still succeed. */
   readonly metKeys: Uint8Array[];
+  /** The rules of the keys for which it has changed its datacenter (`HomeRoutes.routeOfScript`), and where it is now. */
+  metRules?: readonly (HomeRule | undefined)[];
+  moved?: ScriptRoute;
 }
 
 export class TryQueue {
-  readonly #parts: TryParts;
+  /** Those of the datacenter that the queue began with. */
+  readonly #first: TryParts;
   readonly #client: Client;
   /** The requests without a reply, oldest first. */
   readonly #entries: Entry[] = [];
@@ -69,7 +89,7 @@ export class TryQueue {
   readonly #watchedKeys: WatchedKeys | undefined;
 
   private constructor(parts: TryParts, client: Client, watchedKeys: WatchedKeys | undefined) {
-    this.#parts = parts;
+    this.#first = parts;
     this.#client = client;
     this.#watchedKeys = watchedKeys;
   }
@@ -86,6 +106,12 @@ export class TryQueue {
     else queue.#next();
   }
 
+  /** Those of the datacenter that runs the oldest request. */
+  get #parts(): TryParts {
+    const moved = this.#entries[0]?.moved;
+    return moved === undefined ? this.#first : this.#first.homes.partsAt(moved);
+  }
+
   /** True if the client's next request may be added. Otherwise it has to wait until the queue is empty. */
   accepts(request: Request): boolean {
     const { planner, span, codec } = this.#parts;
@@ -99,7 +125,7 @@ export class TryQueue {
   }
   /** `request` is borrowed. */
   add(request: Request, sink: ReplySink, target: number): void {
-    const { hints, codec, span } = this.#parts;
+    const { hints, codec, span } = this.#first;
     const script = codec.scriptOf(request);
     const hint = script === undefined ? undefined : hints.of(script, span.cluster().topology);
     const state = this.#watchedKeys === undefined && hint?.skipsNext() ? "skipped" : "new";
@@ -196,9 +222,35 @@ export class TryQueue {
       for (const { hint, metKeys } of shared) hint?.succeeded(metKeys);
       return this.#finish(outcome.replies);
     }
+    if (outcome.type === "undone" && this.#meetsHome(shared, outcome.index, outcome.key)) return;
     if (outcome.type === "undone") this.#undone(shared[outcome.index]!, outcome.key);
     else for (const entry of shared) entry.state = entry.state === "new" ? "alone" : "undone";
     queueMicrotask(this.#next);
+  }
+  /** Returns false unless the key can't be used in this datacenter. */
+  #meetsHome([first, ...others]: readonly Entry[], index: number, key: Uint8Array | undefined): boolean {
+    const [{ scripts, homes }, { database }] = [this.#parts, first!.request];
+    if (key === undefined || !scripts.away?.()?.has(key, database)) return false;
+    if (index === 0) return this.#follow(first!, homes.routes()!.ruleOf({ key: decodeLatin1(key), database }));
+    // The requests before it run here first.
+    others[index - 1]!.state = "alone";
+    queueMicrotask(this.#next);
+    return true;
+  }
+  /** Sends the oldest request to where it can also use the keys of this rule. Returns false if it has to stay. */
+  #follow(entry: Entry, rule: HomeRule | undefined): boolean {
+    const { homes: { routes, copies } } = this.#parts;
+    const met = entry.metRules = [...entry.metRules ?? [], rule];
+    if (this.#watchedKeys !== undefined || met.length > MET_RULES_MAX) return false;
+    const moved = routes()?.routeOfScript(entry.request, this.#client, met);
+    if (moved instanceof Failure) this.#finish([moved]);
+    else if (moved !== undefined) {
+      Object.assign(entry, { moved, state: "alone" });
+      this.#client.replies.order.writeRoute = moved.route;
+      void (moved.isMixed ? copies.send(moved.route!) : Promise.resolve(undefined))
+        .then((failure) => failure === undefined ? this.#next() : this.#finish([failure]));
+    }
+    return moved !== undefined;
   }
   /**
    * Another try is worth it if the key is where that would run: a script without declared keys follows its first key,
@@ -231,6 +283,7 @@ export class TryQueue {
     if (plan.action === Action.Refuse) return this.#finish([plan.failure]);
     if (plan.action === Action.Several) return this.#finish([differentOwners]);
     const sink = sinkOf((outcome) => {
+      if (outcome instanceof AwayFailure && this.#follow(entry, outcome.rule)) return;
       if (entry.state !== "skipped" || !exceedsLimits(outcome)) return this.#finish([outcome]);
       entry.state = "alone";
       queueMicrotask(this.#next);
@@ -241,6 +294,12 @@ export class TryQueue {
 
   /** Answers the oldest requests. A reply can make the client submit its next one. */
   #finish(outcomes: readonly (Reply | Failure)[]): void {
+    const [{ moved }, outcome] = [this.#entries[0]!, outcomes[0]!];
+    if (!moved?.isMixed || outcome instanceof Failure) return this.#answer(outcomes);
+    const kept = Reply.of(outcome.copyBytes(), outcome.kind);
+    void this.#first.homes.copies.fetch(moved.route!).then((failure) => this.#answer([failure ?? kept]));
+  }
+  #answer(outcomes: readonly (Reply | Failure)[]): void {
     const finished = this.#entries.splice(0, outcomes.length);
     this.#sentCount = 0;
     if (this.#entries.length === 0) this.#client.replies.order.tries = undefined;

@@ -30,6 +30,7 @@ const EFFECTS_MAX = 32;
 const USES_MAX = 4096;
 const GROUPS_MAX = 16;
 const GROUP_KEYS_MAX = 8;
+const PARTNERS_MAX = 8;
 /** A use, and a contested key, are forgotten after this time. */
 export const FORGET_MS = 600_000;
 /** A lock's value is its holder's name or token. Sessions and most cached values are serialized, and counters begin at 0. */
@@ -50,6 +51,8 @@ interface Use extends KeyName {
   /** The estimated uses since the key was last contested. */
   count: number;
   group: string | undefined;
+  /** The keys that its request has changed. */
+  readonly keys: readonly string[];
 }
 /** The contested keys of one kind, database and prefix. */
 interface Group extends KeyName {
@@ -58,6 +61,8 @@ interface Group extends KeyName {
   readonly keys: Map<string, number>;
   at: number;
   uses: number;
+  /** See `ContestedKeys.partners`. */
+  readonly partners: Set<string>;
   /** One of the keys was incremented, so they were only being initialized. */
   areCounters: boolean;
 }
@@ -98,11 +103,21 @@ export class Contention implements UseWatcher {
 
   /** For the node's report; undefined if there are none. */
   get contested(): readonly ContestedKeys[] | undefined {
-    const contested = [...this.#groups.values()].flatMap(({ kind, database, key, keys, uses, areCounters }) => {
-      const homeless = [...keys.keys()].filter((key) => !this.#hasHome({ key, database }));
-      const digests = homeless.map((key) => digestOf(key).slice(0, 8));
-      return areCounters || digests.length === 0 ? [] : { kind, database, key, digests, uses: Math.round(uses) };
-    });
+    const contested = [...this.#groups.values()].flatMap(
+      ({ kind, database, key, keys, uses, areCounters, partners }) => {
+        const homeless = [...keys.keys()].filter((key) => !this.#hasHome({ key, database }));
+        const digests = homeless.map((key) => digestOf(key).slice(0, 8));
+        if (areCounters || digests.length === 0) return [];
+        return {
+          kind,
+          database,
+          key,
+          digests,
+          uses: Math.round(uses),
+          ...partners.size > 0 && { partners: [...partners] },
+        };
+      },
+    );
     return contested.length > 0 ? contested : undefined;
   }
 
@@ -116,7 +131,7 @@ export class Contention implements UseWatcher {
       const effects = list.byteCount > BYTES_MAX ? [] : list.decode().slice(0, EFFECTS_MAX);
       for (const effect of effects) {
         const kind = effect.kind === EffectKind.Exact ? undefined : judge(effect, effects);
-        if (kind !== undefined) this.#remember(kind, effect);
+        if (kind !== undefined) this.#remember(kind, effect, effects);
       }
     });
   }
@@ -124,7 +139,7 @@ export class Contention implements UseWatcher {
     this.#parser.reset();
     return this.#parser.parse(bytes, start, end) < 0 ? undefined : this.#parser.request;
   }
-  #remember(kind: ExclusiveKind, effect: Effect): void {
+  #remember(kind: ExclusiveKind, effect: Effect, all: readonly Effect[]): void {
     const { keys: [key], database } = effect;
     if (key === undefined || key.length > KEY_BYTES_MAX || isInternal(key) || this.#hasHome({ key, database })) return;
     const value = kind === "lock" ? this.#codec!.valueOf(effect) : undefined;
@@ -132,7 +147,8 @@ export class Contention implements UseWatcher {
     const last = this.#uses.get(key);
     const { count = 0, group } = last?.kind === kind && last.database === database ? last : {};
     this.#uses.delete(key);
-    this.#uses.set(key, { kind, key, database, value, at: this.#now, count: count + this.#weight, group });
+    const keys = all.flatMap(({ keys }) => keys).filter(({ length }) => length <= KEY_BYTES_MAX).slice(0, PARTNERS_MAX);
+    this.#uses.set(key, { kind, key, database, value, at: this.#now, count: count + this.#weight, group, keys });
     if (this.#uses.size > USES_MAX) this.#uses.delete(this.#uses.keys().next().value!);
   }
   #hasHome(key: KeyName): boolean {
@@ -161,6 +177,9 @@ export class Contention implements UseWatcher {
     const group = this.#groupOf(use);
     group.uses += use.count;
     use.count = 0;
+    for (const prefix of use.keys.map(prefixOf)) {
+      if (prefix !== group.key && group.partners.size < PARTNERS_MAX) group.partners.add(prefix);
+    }
     group.keys.set(use.key, this.#now);
     if (group.keys.size > GROUP_KEYS_MAX) group.keys.delete([...group.keys.keys()].sort().at(-1)!);
   }
@@ -172,7 +191,8 @@ export class Contention implements UseWatcher {
       if (this.#groups.size === GROUPS_MAX) {
         this.#groups.delete([...this.#groups].reduce((a, b) => b[1].at < a[1].at ? b : a)[0]);
       }
-      group = { kind, database, key: prefixOf(use.key), keys: new Map(), at: 0, uses: 0, areCounters: false };
+      const key = prefixOf(use.key);
+      group = { kind, database, key, keys: new Map(), at: 0, uses: 0, partners: new Set(), areCounters: false };
       this.#groups.set(use.group, group);
     }
     group.at = this.#now;

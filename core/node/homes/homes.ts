@@ -10,7 +10,7 @@ import {
   ruleOf,
 } from "../../contracts/homes.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
-import { HomeRoutes } from "../../coordinator/home_routes.ts";
+import { type HomeRouteParts, HomeRoutes } from "../../coordinator/home_routes.ts";
 import type { Planner } from "../../coordinator/planner.ts";
 import type { Protocol } from "../../frontend/protocol.ts";
 import type { RequestGate } from "../../frontend/request_gate.ts";
@@ -20,6 +20,7 @@ import { HomeChecks } from "../../replication/control/home_checks.ts";
 import type { Replication } from "../../replication/replication.ts";
 import type { EventRecorder } from "../../reports/insight.ts";
 import { type Clock, sleep } from "../../system/clock.ts";
+import type { Logger } from "../../system/logger.ts";
 
 /** Requests wait this long for moving keys, and then fail. A move that doesn't begin by then holds them no longer. */
 export const HOLD_MS = 5_000;
@@ -31,6 +32,9 @@ const LATE_MS = 1_000;
 
 export interface HomesNode {
   readonly clock: Clock;
+  readonly logger: Logger;
+  readonly time: { roundTripMsTo(datacenter: string): number | undefined };
+  readonly topology: { readonly local: { readonly datacenter: string } };
   readonly parts: { readonly protocol: Protocol };
   readonly logs: Pick<Replication, "routing" | "router" | "useHomes" | "stateOf">;
   readonly coordinator: Pick<Coordinator, "homes">;
@@ -38,6 +42,8 @@ export interface HomesNode {
   readonly ring: { moveBlocked(): void };
   readonly clients: { list(): readonly Pick<Client, "replies" | "watchedKeys">[] };
   readonly eventLog: EventRecorder;
+  readonly settings: { readonly state: { hasEvicted(datacenter: string): boolean } | undefined };
+  readonly homeTraffic: HomeRouteParts["traffic"];
   readonly homeMoves: { awaitedBy(rule: HomeRule): readonly string[] };
 }
 
@@ -52,6 +58,7 @@ export class Homes {
   readonly #heldSince = new Map<string, number>();
   /** What this node's clients follow. */
   table: HomeTable = new HomeTable([]);
+  #logged: HomeTable | undefined;
   readonly #lateWrites = new Map<string, { count: number; at: number }>();
 
   constructor(node: HomesNode, planner: Pick<Planner, "levelOf" | "needsGuard">) {
@@ -102,11 +109,26 @@ export class Homes {
       this.#announced.delete(name);
     }
     if (overdue.length > 0) this.#route();
+    if (this.#logged !== this.table) this.#logDistance();
     for (const [text, { count, at }] of this.#lateWrites) {
       if (now - at < LATE_MS) continue;
       this.#lateWrites.delete(text);
       this.#node.eventLog.record("home", `merged ${amount(count, "write")} ${text}`);
     }
+  }
+  /** Tells the operator of a node that most requests leave its datacenter. */
+  #logDistance(): void {
+    const { logger, time, topology: { local } } = this.#node;
+    const rule = this.table.ofDatabase(0);
+    if (rule !== undefined && !rule.isMoving && rule.home !== local.datacenter) {
+      const ms = time.roundTripMsTo(rule.home!);
+      if (ms === undefined) return;
+      const text = "requests run in {home}, the home of {keys}, with a round trip of {ms} ms from here. " +
+        "To read and write some keys in every datacenter: dynomite merge PREFIX";
+      const isKnown = this.#logged?.ofDatabase(0)?.home === rule.home;
+      if (!isKnown) logger.notice(text, { category: "clients", home: rule.home!, keys: describeKeys(rule.keys), ms });
+    }
+    this.#logged = this.table;
   }
   readonly #onLateWrite = ({ keys }: HomeRule, datacenter: string): void => {
     const text = `to ${describeKeys(keys)} that ${datacenter} had accepted before it learned of their forced move`;
@@ -126,11 +148,12 @@ export class Homes {
       protocol,
       datacenter: () => logs.routing.datacenter,
       stateOf: (datacenter) => logs.stateOf(datacenter),
+      hasEvicted: () => this.#node.settings.state!.hasEvicted(logs.routing.datacenter),
       levelOf: (request, session) => this.#planner.levelOf(request, session),
       awaitedBy: (rule) => homeMoves.awaitedBy(rule),
+      traffic: this.#node.homeTraffic,
     });
-    this.#planner.needsGuard = routes &&
-      ((request) => !logs.router.allAreEmbedded() && routes.awayFrom(routes.routeOfKeys(request)) !== undefined);
+    this.#planner.needsGuard = routes && ((request) => routes.mayMeetAwayKey(request, logs.router.allAreEmbedded()));
     this.#abortWatches(former);
     const held = this.#findHeld();
     ring.moveBlocked();

@@ -206,6 +206,10 @@ export class ClusterState implements StateChanges, EvictionMarks {
   putHome(definition: Definition): boolean {
     return this.#mergeDefinitions([definition]);
   }
+  /** The time of the last change of any rule. */
+  get latestHome(): number {
+    return Math.max(0, ...this.#definitions.all.filter(concernsHomes).map(({ at }) => at));
+  }
   get nodes(): readonly StateNode[] {
     return this.#parts.links.nodes();
   }

@@ -103,6 +103,13 @@ export class Timekeeper {
     return this.#readings.has(address);
   }
 
+  /** The shortest of the latest round trips to the nodes of another datacenter; undefined if none has answered. */
+  roundTripMsTo(datacenter: string): number | undefined {
+    const readings = this.#parts.members().filter((member) => member.datacenter === datacenter)
+      .flatMap(({ address }) => this.#readings.get(address) ?? []);
+    return readings.length === 0 ? undefined : Math.ceil(Math.min(...readings.map(({ errorMs }) => 2 * (errorMs - 1))));
+  }
+
   answer({ askedAt, time: theirs }: TimeQuestion): TimeAnswer {
     const { clock } = this.#parts;
     const time = this.#confirmedTime;

@@ -1,10 +1,10 @@
 /** Decides which requests the primaries of this node may run, by the rules for homes. */
 import { awayKeysBy } from "../../contracts/away_keys.ts";
-import { type HomeRule, HomeTable, isDatacenter } from "../../contracts/homes.ts";
+import { type HomeRule, HomeTable } from "../../contracts/homes.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
-import { HomeFinder, type RequestHome, TwoHomes } from "../../frontend/home_finder.ts";
+import { emptiesKeys, HomeFinder, type RequestHome, TwoHomes } from "../../frontend/home_finder.ts";
 import type { Protocol, RequestParser } from "../../frontend/protocol.ts";
 import { type Request, Routing } from "../../pipeline/request.ts";
 import type { HomeHost } from "../replica/base/home_host.ts";
@@ -32,8 +32,7 @@ export class HomeChecks implements HomeHost {
 
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
-    this.coversAllKeys = table.rules.some(({ keys }) => keys.type === "all") &&
-      table.rules.every(({ home, isMoving }) => isDatacenter(home) && !isMoving);
+    this.coversAllKeys = !table.hasMerged && table.rules.every(({ isMoving }) => !isMoving);
     this.mergesKeys = !this.coversAllKeys || table.rules.some(({ skipped }) => skipped.length > 0);
     this.#next = new HomeTable(table.rules.map((rule) => ({ ...rule, isMoving: false })));
     this.#awayFrom = awayKeysBy(table);
@@ -45,7 +44,9 @@ export class HomeChecks implements HomeHost {
   serves(command: ClientCommand): boolean {
     if (command.watched?.keys.some((key) => !this.servesKey(key))) return false;
     const request = command.request ?? this.#parse(command);
-    return request === undefined || this.#isHere(this.#finder.find(request, this.#table));
+    if (request === undefined) return true;
+    const home = this.#finder.find(request, this.#table);
+    return this.#isHere(home) || (home instanceof TwoHomes && emptiesKeys(request));
   }
   /** Undefined for an empty command, and for those of the node itself that only its datastore understands. */
   #parse({ bytes, start, end, database }: ClientCommand): Request | undefined {
@@ -67,8 +68,8 @@ export class HomeChecks implements HomeHost {
     return rules.some((rule) => rule?.isMoving);
   }
 
-  awayFrom(datacenter = this.#parts.datacenter()): AwayKeys | undefined {
-    return this.#awayFrom(datacenter);
+  awayFrom(datacenter = this.#parts.datacenter(), withMerged = false): AwayKeys | undefined {
+    return this.#awayFrom(datacenter, withMerged);
   }
   homeOf(key: KeyName): string | undefined {
     const rule = this.#table.ofName(key);

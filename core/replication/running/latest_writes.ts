@@ -3,7 +3,7 @@
  * waits until the replica that will serve the read has caught up to there.
  */
 import { Consistency } from "../../pipeline/consistency.ts";
-import { CommandKind, emptyCommand, NO_CLIENT } from "../../effects/effect.ts";
+import { CommandKind, emptyCommand, type EntryId, NO_CLIENT } from "../../effects/effect.ts";
 import type { Failure } from "../../pipeline/reply.ts";
 import type { Topology, TopologyNode } from "../../ring/topology.ts";
 import type { LogCoordinator } from "../requests/log_coordinator.ts";
@@ -35,11 +35,14 @@ export function awaitLatestWrites(
     failure ??= problem;
     if (--waiting === 0) done(failure);
   };
-  for (const { id, local } of replicaSets) {
-    const node = local.find((node) => nodes.includes(node));
+  for (const { id, local, nearest } of replicaSets) {
+    const node = nearest.find((node) => nodes.includes(node));
     if (node === undefined) continue;
+    const coordinator = table.coordinatorOf(ids[id]!, local.includes(node) ? undefined : all[node]!.datacenter);
+    // Without homes, a cursor can still name a node of another datacenter.
+    if (coordinator === undefined) continue;
     waiting++;
-    awaitLog(table.coordinatorOf(ids[id]!)!, numberOf(all[node]!), level, finish);
+    awaitLog(coordinator, numberOf(all[node]!), level, finish);
   }
   finish(undefined);
 }
@@ -48,7 +51,9 @@ function awaitLog(coordinator: LogCoordinator, reader: number, level: Consistenc
   const replied = () => done(undefined);
   // Check even if there is no write to wait for, because the reader may still be in its initial resync.
   const check = () => void coordinator.submit(checkEnd, Consistency.One, { replied, failed: done }, reader);
-  // The coordinator remembers the position that `readEnd` returns, and `check` waits for it.
-  if (level === Consistency.One) check();
-  else coordinator.submit(readEnd, level, { replied: check, failed: done });
+  if (level === Consistency.One) return check();
+  // The coordinator remembers the position that `readEnd` returns, and `check` waits for it. That of a home doesn't.
+  const checkAtHome = (_: unknown, end: EntryId | undefined) =>
+    coordinator.readAfterRemote(checkEnd, end!, { replied, failed: done }, reader);
+  coordinator.submit(readEnd, level, { replied: coordinator.home === undefined ? check : checkAtHome, failed: done });
 }

@@ -13,7 +13,7 @@ interface Loop {
 
 /** What a node of another datacenter may ask of the local logs, for keys that are at home here. */
 const REQUESTS: ReadonlySet<Message["type"]> = new Set(
-  ["request", "retry", "recorded", "detailed", "requests"] as const,
+  ["request", "retry", "recorded", "detailed", "requests", "read"] as const,
 );
 
 export class PeerInput {

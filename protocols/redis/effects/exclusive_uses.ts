@@ -3,11 +3,14 @@ import type { EffectJudge, ExclusiveKind, ExclusiveUseCodec } from "../../../cor
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
 import type { RequestParser } from "../../../core/frontend/protocol.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
-import type { Request } from "../../../core/pipeline/request.ts";
+import { Access, type Request } from "../../../core/pipeline/request.ts";
 
 const POP = /^b?(lpop|rpop|lmpop|lmove|rpoplpush|zpopmin|zpopmax|zmpop)$/;
 /** The effect of a script doesn't show its condition, so only a random token marks a lock. */
 const TOKEN = /^(?=.*[a-z])(?=.*\d).{16,}$/i;
+const PLAIN_WRITES: ReadonlySet<string> = new Set(
+  "setex psetex mset getex del unlink expire pexpire expireat pexpireat persist hset hmset hdel".split(" "),
+);
 const EFFECT_BYTES_MAX = 512;
 
 export class ExclusiveUses implements ExclusiveUseCodec {
@@ -19,6 +22,11 @@ export class ExclusiveUses implements ExclusiveUseCodec {
     this.#commandsOf = commandsOf;
   }
 
+  isPlain(request: Request): boolean {
+    const { command: { name, access, scripts, byPrimary }, argCount } = request;
+    if (name === "set") return argCount === 3 || (argCount === 5 && /^[ep]x(at)?$/i.test(textOf(request, 3)));
+    return access === Access.Read ? scripts === undefined && byPrimary === undefined : PLAIN_WRITES.has(name);
+  }
   judgeOf(request: Request | undefined): EffectJudge | undefined {
     if (request === undefined) return this.#judgeQueues;
     const commands = this.#commandsOf(request);

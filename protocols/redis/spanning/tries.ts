@@ -62,9 +62,10 @@ export class Tries implements TryCodec {
     const flags = (counts ? TryFlag.CountsReceivers : "") +
       (requests.length > 1 ? TryFlag.Shared : isTransaction ? "" : TryFlag.Single);
     if (!context.hasRollback) return this.#guarded(requests, commands, flags, context);
-    if (!this.#marks.has(flags)) this.#marks.set(flags, buildRequest(this.#table.transaction, TRY, flags));
+    const mark = flags + (context.scripts.away?.()?.hasMerged ? TryFlag.AtHome : "");
+    if (!this.#marks.has(mark)) this.#marks.set(mark, buildRequest(this.#table.transaction, TRY, mark));
     const queued = new QueuedTransaction(this.#table).begin(Infinity, 1);
-    queued.add(this.#marks.get(flags)!);
+    queued.add(this.#marks.get(mark)!);
     for (const command of commands) {
       queued.add(isTransaction ? standalone(command, 0) : command, undefined, this.#table.transaction);
     }

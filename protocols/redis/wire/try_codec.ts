@@ -20,6 +20,8 @@ export const TryFlag = {
   CountsReceivers: "c",
   /** The try is one script. If that is refused for lack of room, the error is the whole reply, which starts a handover. */
   Single: "s",
+  /** The try may use only keys whose home is the datacenter in which it runs. */
+  AtHome: "h",
   /** The commands are separate requests of a pipeline. */
   Shared: "p",
 } as const;
@@ -40,7 +42,7 @@ export function isTry(request: Request): boolean {
     request.isWord(FIRST_COMMAND + 1, TRY);
 }
 
-function hasFlag(request: Request, flag: string): boolean {
+export function hasFlag(request: Request, flag: string): boolean {
   for (let offset = request.argStart(FLAGS_ARG); offset < request.argEnd(FLAGS_ARG); offset++) {
     if (request.bytes[offset] === flag.charCodeAt(0)) return true;
   }

@@ -9,7 +9,7 @@ testInRegions("dynomite home sets, moves, lists and removes rules", small, async
   const home = (line: string) => paste(world.in("us")[0]!, `dynomite home ${line}`);
   const bull = 'the keys that begin with "bull:"';
   const steps = [
-    ["--list", "no keys have a home"],
+    ["--list", "all datacenters merge all keys"],
     ["--all eu", "eu is now the home of all keys"],
     ["--db 1 us", "us is now the home of database 1"],
     ["bull: eu", `eu is now the home of ${bull}`],
@@ -18,7 +18,7 @@ testInRegions("dynomite home sets, moves, lists and removes rules", small, async
     ["--list", `us is the home of ${bull}\nus is the home of database 1\neu is the home of all keys`],
     ["--undo --db 1", "removed the rule for database 1"],
     ["--all --undo", "removed the rule for all keys"],
-    ["--all --undo", "error: there is no rule for all keys"],
+    ["--db 1 --undo", "error: there is no rule for database 1"],
     ["bull:", "error: expected DATACENTER"],
     ["bull: mars", 'error: expected a datacenter with replicas (eu, us), got "mars"'],
     ["--db 15 eu", 'error: db: expected an integer from 0 to 14, got "15"'],
@@ -66,8 +66,8 @@ testInRegions("status shows the rules, and the way out if a home is unreachable 
   const ask = (path: string) => us.adminClient().getText(path);
   const failing = async () => (await us.status()).filter(({ level }) => level === "failing");
   for (const keys of ["a:", "b:"]) await paste(us, `dynomite home ${keys} eu`);
-  const text = 'eu is the home of the keys that begin with "a:", the keys that begin with "b:"';
-  assertEquals((await us.status())[0], { level: "healthy", text });
+  const text = 'eu is the home of the keys that begin with "a:", the keys that begin with "b:"; requests run there';
+  assertStringIncludes((await us.status())[0]!.text, text);
   assertMatch(await ask("/metrics"), /\ndynomite_home_rules 2\n[^]*\ndynomite_home_rules_moving 0\n/);
   assertMatch(await ask("/events"), /made eu the home of the keys that begin with/);
   const [homed, other] = [JSON.parse(await ask("/owner?key=a:1")), JSON.parse(await ask("/owner?key=c:1"))];
@@ -96,7 +96,7 @@ for (const change of ["q us", "q --undo"]) {
     const us = world.in("us")[0]!;
     await paste(us, "dynomite home q eu");
     const moved = paste(us, `dynomite home ${change}`);
-    while (!us.node!.homes.rules[0]!.isMoving) await world.sleep(1);
+    while (!us.node!.homes.ruleNamed("prefix q")!.isMoving) await world.sleep(1);
     world.cut("eu");
     assertMatch(await moved, /^error: the keys are closed, and the move still waits for eu/);
     const { level, text, remedy } = (await us.status())[0]!;

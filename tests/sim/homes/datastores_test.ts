@@ -1,5 +1,5 @@
 /** Nothing reads or changes a key outside its home: not scripts, expiry, eviction or repairs. */
-import { assert, assertEquals, assertLess, assertMatch, assertStringIncludes } from "@std/assert";
+import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
 import type { Address } from "../../../core/system/transport.ts";
 import { Client } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
@@ -23,45 +23,43 @@ async function onServer(world: Regions, { volume }: Machine, ...words: string[])
 for (const store of ["file", "redis"] as const) {
   for (const size of [3, 4]) {
     const nodes = { eu: size, us: size };
-    testInRegions(`a script can't use a key of another home (${store}, ${size})`, { store, nodes }, async (world) => {
-      const [eu, us] = [world.in("eu")[1]!, world.in("us")[1]!];
-      await world.mustHome(eu, "prefix bull:", "eu");
-      await world.mustHome(eu, "prefix bull:us:", "us");
-      const away = /^.*CROSSSLOT .*runs in us, but uses the undeclared key .*bull:1.*, whose home is eu; declare a key/;
-      const builds = "redis.call('INCR', KEYS[1]) pcall(redis.call, 'INCR', 'bull:' .. 1) return 1";
-      const library = `#!lua name=l\nredis.register_function('f', function(KEYS) ${builds} end)`;
-      assertEquals(await call(eu, ["FUNCTION", "LOAD", library]), "l");
-      assertMatch(await call(us, "FCALL f 1 own"), away);
-      assertMatch(await call(us, evalOf(builds, "own")), away);
-      assertMatch(await call(eu, evalOf(builds, "bull:us:n")), away);
-      assertMatch(await call(us, "MULTI", "INCR own", evalOf(builds, "own"), "EXEC"), away);
-      assertMatch(await call(us, ["EVAL_RO", "return redis.call('GET', 'bull:' .. 1)", "0"]), away);
-      assertMatch(await call(us, "RPUSH ids 1", "SORT ids BY nosort GET bull:* STORE own"), away);
-      assertStringIncludes(await call(us, evalOf("return redis.call('FLUSHALL')", "own")), "would change the keys");
-      assertEquals(await callAll(us, "GET own", "GET bull:1", "GET bull:us:n", "LLEN ids"), [
-        "null",
-        "null",
-        "null",
-        "1",
-      ]);
+    testInRegions(
+      `a script follows an undeclared key to its home (${store}, ${size})`,
+      { store, nodes },
+      async (world) => {
+        const [eu, us] = [world.in("eu")[1]!, world.in("us")[1]!];
+        await world.mustHome(eu, "prefix bull:", "eu");
+        await world.mustHome(eu, "prefix bull:us:", "us");
+        const builds = "redis.call('INCR', KEYS[1]) return redis.call('INCR', 'bull:' .. 1)";
+        const library = `#!lua name=l\nredis.register_function('f', function(KEYS) ${builds} end)`;
+        assertEquals(await call(eu, ["FUNCTION", "LOAD", library]), "l");
+        assertEquals(await callAll(us, "FCALL f 1 own", evalOf(builds, "own"), "GET own"), ["1", "2", "2"]);
+        assertEquals(await call(us, "MULTI", "INCR own", evalOf(builds, "own"), "EXEC"), "[3,3]");
+        assertEquals(await call(us, ["EVAL_RO", "return redis.call('GET', 'bull:' .. 1)", "0"]), "3");
 
-      // The neighbors in a pipeline aren't affected.
-      const harmless = evalOf("return redis.call('INCR', KEYS[1] .. '')", "own");
-      const replies = await callAll(us, harmless, evalOf(builds, "own"), harmless);
-      assertEquals([replies[0], replies[2]], ["1", "2"]);
-      assertMatch(replies[1]!, away);
+        const caught = "redis.call('INCR', KEYS[1]) pcall(redis.call, 'INCR', 'bull:' .. 1) return 1";
+        assertMatch(await call(eu, evalOf(caught, "bull:us:n")), /CROSSSLOT .*keys of two homes/);
+        assertMatch(await call(us, evalOf("return redis.call('FLUSHALL')", "own")), /CROSSSLOT .*keys of two homes/);
+        const sorted = await call(us, "RPUSH ids 1", "SORT ids BY nosort GET bull:* STORE own");
+        assertMatch(sorted, /CROSSSLOT .*runs in us, but uses the undeclared key .*bull:1.*, whose home is eu/);
+        assertEquals(await callAll(us, "GET own", "GET bull:1", "GET bull:us:n", "LLEN ids"), ["4", "3", "null", "1"]);
 
-      // As BullMQ does, with and without a tag.
-      const add = "local id = redis.call('INCR', KEYS[1]) redis.call('HSET', KEYS[1] .. id, 'a', 1) return id";
-      for (const key of ["bull:{q}:", "bull:q:"]) {
-        assertEquals(await callAll(us, ...range(8).map(() => evalOf(add, key))), range(8).map((i) => String(i + 1)));
-        await assertOn(world, world.machines, `HGET ${key}8 a`, "1");
-      }
-      assertLess((await world.timed(() => call(us, evalOf(add, "bull:{q}:"))))[1], 1.3);
-      assertEquals(await call(us, "FCALL f 1 bull:n", "GET bull:1"), "1");
-      const reads = ["EVAL_RO", "return redis.call('GET', KEYS[1] .. '')", "1", "bull:1"];
-      for (const machine of world.in("us")) assertEquals(await call(machine, ONE, reads), "1");
-    });
+        // The neighbors in a pipeline keep their places.
+        const harmless = evalOf("return redis.call('INCR', KEYS[1] .. '')", "own");
+        assertEquals(await callAll(us, harmless, evalOf(builds, "own"), harmless, "DEL bull:1"), ["5", "4", "7", "1"]);
+
+        // As BullMQ does, with and without a tag.
+        const add = "local id = redis.call('INCR', KEYS[1]) redis.call('HSET', KEYS[1] .. id, 'a', 1) return id";
+        for (const key of ["bull:{q}:", "bull:q:"]) {
+          assertEquals(await callAll(us, ...range(8).map(() => evalOf(add, key))), range(8).map((i) => String(i + 1)));
+          await assertOn(world, world.machines, `HGET ${key}8 a`, "1");
+        }
+        assertLess((await world.timed(() => call(us, evalOf(add, "bull:{q}:"))))[1], 1.3);
+        assertEquals(await call(us, "FCALL f 1 bull:n", "GET bull:1"), "1");
+        const reads = ["EVAL_RO", "return redis.call('GET', KEYS[1] .. '')", "1", "bull:1"];
+        for (const machine of world.in("us")) assertEquals(await call(machine, ONE, reads), "1");
+      },
+    );
   }
 }
 

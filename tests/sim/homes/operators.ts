@@ -1,5 +1,5 @@
 /** The operators who move homes, and the faults that strike in the middle of their moves. */
-import { definitionOf, type HomeOutcome, ruleNameOf } from "../../../core/contracts/homes.ts";
+import { definitionOf, type HomeOutcome, restricts, ruleNameOf } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { type Fault, isCalm } from "./plan.ts";
 import type { HomesWorld } from "./world.ts";
@@ -92,9 +92,11 @@ export class Operators {
       world.regions.every((name) => name === node!.logs.routing.datacenter || node!.logs.stateOf(name) === "up");
     if (!await world.until(() => world.members.every(isLinked), END_MS)) world.report("stuck", "a link stays down");
     const machine = world.pick(world.members);
-    await Promise.all(machine.node!.homes.rules.map(async ({ keys }) => {
-      const outcome = await this.move(machine, ruleNameOf(keys), null);
-      if (outcome === undefined || "failure" in outcome) world.report("stuck", `--undo: ${JSON.stringify(outcome)}`);
-    }));
+    await Promise.all(
+      machine.node!.homes.rules.filter(restricts).map(async ({ keys }) => {
+        const outcome = await this.move(machine, ruleNameOf(keys), null);
+        if (outcome === undefined || "failure" in outcome) world.report("stuck", `--undo: ${JSON.stringify(outcome)}`);
+      }),
+    );
   }
 }

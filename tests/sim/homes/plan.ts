@@ -5,6 +5,7 @@ export const invariants = {
   "not-linearizable": "the requests for keys with a home are linearizable, wherever their clients are",
   "refused-but-done": "a request that was answered with 'not executed' has no effect",
   "out-of-order": "the requests of a pipeline for one key keep their order",
+  "stale-copy": "a request with merged keys and a home is in order with its region's requests for those merged keys",
   "needless-failure": "without a fault, no request fails, and no move unless another overtakes it",
   "bystander": "keys without a home are served quickly while their own datacenter is healthy",
   "stuck": "after the faults, all moves end, all nodes have the same rules, and requests succeed",

@@ -1,7 +1,7 @@
 /** Clusters with `--host` in several distant datacenters, for the scenarios of homes. */
 import { assert } from "@std/assert";
 import type { Settings } from "../../../conf/options/settings.ts";
-import { type HomeOutcome, keysOfRule } from "../../../core/contracts/homes.ts";
+import { type HomeOutcome, keysOfRule, MERGED } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
 import { type Layout, type ViolationKind, type Volume, World } from "../operator/world.ts";
@@ -14,6 +14,8 @@ export interface RegionOptions {
   readonly nodes?: Readonly<Record<string, number>>;
   readonly store?: Layout["store"];
   readonly flags?: Settings;
+  /** By default, the scenario begins with `dynomite merge --all`. */
+  readonly isExact?: boolean;
   /** For tests of the longest wait. By default, folders are so slow that a write waits 50 ms for a new segment. */
   readonly fsyncMs?: number;
 }
@@ -72,6 +74,9 @@ export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   home(machine: Machine, rule: string, home: string | null, isForced = false): Promise<HomeOutcome> {
     return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced }, "a test");
   }
+  mergeAll(): Promise<void> {
+    return this.mustHome(this.machines[0]!, "all", MERGED);
+  }
   async mustHome(...args: Parameters<Regions["home"]>): Promise<void> {
     const outcome = await this.home(...args);
     assert(!("failure" in outcome), JSON.stringify(outcome));
@@ -90,6 +95,7 @@ export function testInRegions(name: string, options: RegionOptions, test: (world
     const run = async () => {
       for (const [datacenter, count] of Object.entries(options.nodes ?? { eu: 3, us: 3 })) {
         for (let i = 0; i < count; i++) await world.add(datacenter);
+        if (!options.isExact && world.machines.length === count) await world.mergeAll();
       }
       await world.settle();
       await test(world);

@@ -134,7 +134,7 @@ testInRegions("the most specific rule wins, and two homes are refused", {}, asyn
   }
   const found = [await homeOf("INCR x"), await homeOf("SELECT 1", "INCR x"), await homeOf("INCR ax")];
   assertEquals([...found, await homeOf("SELECT 1", "INCR abx")], ["eu", "us", "us", "eu"]);
-  const mixed = [["MSET ax 9 abx 9"], ["MULTI", "INCR x", "SELECT 1", "INCR x", "EXEC"], ["MOVE x 1"], ["FLUSHALL"]];
+  const mixed = [["MSET ax 9 abx 9"], ["MULTI", "INCR x", "SELECT 1", "INCR x", "EXEC"], ["MOVE x 1"], ["SWAPDB 0 1"]];
   for (const commands of mixed) assertMatch(await call(us, ...commands), /keys of two homes, and was not executed/);
   assertEquals(await callAll(eu, "GET x", "GET ax", "SELECT 1", "GET x"), ["1", "1", "OK", "1"]);
   for (const rule of ["all", "db 1", "prefix a"]) await world.mustHome(us, rule, null);
@@ -142,7 +142,7 @@ testInRegions("the most specific rule wins, and two homes are refused", {}, asyn
   assertMatch(await call(us, "WATCH x", "MULTI", "INCR abx", "EXEC"), /watch a key of that home first/);
   assertEquals([await call(us, "FLUSHALL"), await call(eu, "DBSIZE")], ["OK", "0"]);
   await world.mustHome(us, "prefix ab", null);
-  assertEquals([await homeOf("INCR abx"), us.node!.homes.rules], ["us", []]);
+  assertEquals([await homeOf("INCR abx"), us.node!.homes.table.hasHomes], ["us", false]);
   assertMatch(JSON.stringify(await world.home(us, "prefix ab", null)), /there is no rule/);
   assertMatch(JSON.stringify(await world.home(us, "all", "mars")), /datacenter with replicas \(eu, us\)/);
 });
@@ -194,7 +194,7 @@ testInRegions("other nodes finish a move whose node dies, and a restart keeps th
   await world.mustHome(eu, "prefix n", "eu");
   assertEquals(await call(eu, "INCR n"), "1");
   void world.home(us, "prefix n", "us");
-  assert(await world.until(() => other.node!.homes.rules[0]!.isMoving, 1000, 1));
+  assert(await world.until(() => other.node!.homes.ruleNamed("prefix n")!.isMoving, 1000, 1));
   us.kill();
   assertEquals([await call(other, "INCR n"), await call(eu, "INCR n")], ["2", "3"]);
   for (const machine of world.machines) machine.kill();

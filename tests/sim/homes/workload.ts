@@ -120,6 +120,7 @@ export class Workload {
       ...this.#groups.map((group) => this.#runClient(region, group)),
       ...world.plan.isContended ? [this.#runClient(region, this.#groups[0]!)] : [],
       ...hasBystanders ? [this.#runBystander(region)] : [],
+      ...hasBystanders && !this.#isMemcached ? [this.#runMixed(region)] : [],
     ]);
     for (const loop of loops) world.spawn(loop);
     return async () => {
@@ -193,6 +194,34 @@ export class Workload {
     const position = Array.isArray(reply) ? Number(reply[0]) : undefined;
     sent.push({ id, startMs, endMs: clock.now(), outcome: outcomeOf(reply), position, pipeline: commands });
     return position !== undefined;
+  }
+  /** Extends a merged list that no other client uses, with and without a key that has a home, from any of its nodes. */
+  async #runMixed(region: string): Promise<void> {
+    const world = this.#world;
+    const homed = "h:a:mixed";
+    const script = "redis.call('INCR', ARGV[1]); return redis.call('RPUSH', ARGV[2], 'x')";
+    for (let [list, length] = ["", 0]; !this.#isStopped; await world.sleep(world.random.below(PAUSE_MS_MAX))) {
+      if (length === 0) list = `mixed:${++this.#lastId}`;
+      const ways = [
+        [["RPUSH", list, "x"]],
+        [["MULTI"], ["INCR", homed], ["RPUSH", list, "x"], ["EXEC"]],
+        ...(world.plan.store === "redis" ? [] : [[], [list], [homed], [homed, list]])
+          .map((keys) => [["EVAL", script, `${keys.length}`, ...keys, homed, list]]),
+      ];
+      const pushes = Array.from({ length: 1 + world.random.below(3) }, () => world.pick(ways));
+      const session = new Session(world, world.pick(world.in(region)));
+      const replies = await session.connect() ? await session.pipeline(pushes.flat()) : [];
+      session.close();
+      for (const push of pushes) {
+        const reply = [replies.splice(0, push.length).at(-1)].flat().at(-1);
+        // A request that has failed may still arrive, so the next one gets another list.
+        if (typeof reply !== "number") {
+          length = 0;
+          break;
+        }
+        if (reply !== ++length) world.report("stale-copy", `${push.join(" ")} in ${region}: ${reply}, not ${length}`);
+      }
+    }
   }
   async #runBystander(region: string): Promise<void> {
     const world = this.#world;

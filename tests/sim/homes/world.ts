@@ -59,6 +59,7 @@ export class HomesWorld extends Regions<ViolationKind> {
   async build(): Promise<void> {
     for (const [i, region] of REGIONS.entries()) {
       for (let count = this.plan.nodes[i]!; count > 0; count--) await this.#join(region);
+      if (region === this.regions[0] && this.plan.mode !== "stretched" && !this.plan.hasDefault) await this.mergeAll();
     }
     await this.settle();
   }

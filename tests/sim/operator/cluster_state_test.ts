@@ -203,10 +203,10 @@ testOn("a removed rule for a home is dropped, and stays so", { datacenters: "aaa
   b.volume = oldDisk;
   await start(world, b);
   await world.sleep(3000);
-  assertEquals([homes(), storedNames(world, "gone:")], [["a", "a", "a", "a"], [false, false, false, false]]);
+  assertEquals([homes(), storedNames(world, "gone:")], [["a,a", "a,a", "a,a", "a,a"], [false, false, false, false]]);
   assertEquals(await d.run("home gone: b", 60_000), undefined);
   await world.sleep(15_000);
-  assertEquals(homes(), ["b,a", "b,a", "b,a", "b,a"]);
+  assertEquals(homes(), ["a,b,a", "a,b,a", "a,b,a", "a,b,a"]);
 });
 
 testOn("users and libraries outlast all servers", { store: "redis" }, async (world, a) => {

@@ -155,6 +155,7 @@ const datacenters: Layout = {
     await join(cluster, 0, "--datacenter=eu", "--copies=1");
     await join(cluster, 1, "--datacenter=eu", "--rack=rack2");
     await join(cluster, 2, "--datacenter=us");
+    if (cluster.release >= 8) await cluster.operate("merge --all");
     await untilSettled(cluster);
     if (cluster.release >= 7) await cluster.operate("home home: eu");
     const shared: Row = { since: 4, writes: ["SET removed x", "SET counter 100"], reads: [["GET counter", "100"]] };

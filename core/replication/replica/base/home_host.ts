@@ -6,7 +6,7 @@ import type { AwayKeys } from "../../../effects/replica_datastore.ts";
 
 export interface HomeHost {
   /** What a datacenter may not use; by default, this node's. */
-  awayFrom(datacenter?: string): AwayKeys | undefined;
+  awayFrom(datacenter?: string, withMerged?: boolean): AwayKeys | undefined;
   /** True if no key is merged. */
   readonly coversAllKeys?: boolean;
   /** The key's home; undefined if it has none, or is moving. */

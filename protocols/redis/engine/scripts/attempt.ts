@@ -60,9 +60,12 @@ export class ScriptAttempt {
   /** Checks the homes of the keys of a script's command. */
   checkHomes(request: Request, away: AwayKeys): void {
     const refusal = findHomeRefusal(request, away, this.#keys);
-    if (refusal !== undefined) this.refuse(refusal, request.command.name);
+    if (refusal === undefined) return;
+    this.refuse(refusal, request.command.name);
+    const key = this.#findForeign(request, (key, database) => !away.has(key, database));
+    if (key instanceof Uint8Array) this.cause = key.slice();
   }
-  /** Other requests may share a try, so only the run on copies that follows it gives the error. */
+  /** Other requests may share a try, so it is only undone. Its coordinator decides where each runs next. */
   refuse(refusal: Failure, command: string): void {
     this.state = this.flags === undefined ? "away" : "foreign";
     this.cause = command.toUpperCase();

@@ -48,8 +48,9 @@ Deno.test("HomeFinder.find() gives each key the rule of its own database", () =>
   assertHomes(homes, { "GET x": undefined, "MOVE x 1": "us", "COPY x y DB 0": "eu" }, 2);
 });
 
-Deno.test("HomeFinder.find() runs a script without keys at the home of its database", () => {
-  assertHomes({ "db 0": "eu", "prefix u": "us" }, { "EVAL return 0": "eu", "EVAL return 1 u1": "us" });
+Deno.test("HomeFinder.find() runs a script without keys at the home of its whole database", () => {
+  assertHomes({ "db 0": "eu", "prefix e": "eu" }, { "EVAL return 0": "eu" });
+  assertHomes({ "db 0": "eu", "prefix u": "us" }, { "EVAL return 0": undefined, "EVAL return 1 u1": "us" });
 });
 
 Deno.test("HomeFinder.find() gives flushes the homes of all their keys, and reads of all keys none", () => {
