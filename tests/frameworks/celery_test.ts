@@ -29,6 +29,7 @@ testFramework("Celery", {
   "runs the task of a killed worker again": call("kill_worker"),
 }, {
   needs: libraries,
+  inRegions: true,
   duringUpgrade: call("run_until_upgraded"),
   // Chords use several keys of the result backend, which has no prefix before Celery 5.3.
   rack: { hashTag: "{}", hashTagPrefixes: ["celery-taskset-meta-"] },

@@ -15,6 +15,7 @@ testFramework("rq", {
   "runs the job of a killed worker again": call("kill_worker"),
 }, {
   needs: ["python3-redis", "python3-rq"],
+  inRegions: true,
   rack: { hashTagPrefixes: ["rq:"] },
   start(ports) {
     const urls = ports.map((port) => `redis://127.0.0.1:${port}/0`);

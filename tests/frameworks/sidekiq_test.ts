@@ -14,6 +14,7 @@ testFramework("Sidekiq", {
   "runs the job of a process that shuts down in another one": call("shut_down"),
 }, {
   needs: ["ruby-sidekiq", "ruby-redis-namespace"],
+  inRegions: true,
   duringUpgrade: call("run_until_upgraded"),
   start(ports) {
     const urls = ports.map((port) => `redis://127.0.0.1:${port}/0`);

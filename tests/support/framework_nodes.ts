@@ -14,6 +14,7 @@ import type { Conf } from "../../conf/options/schema.ts";
 import { startChecklistCluster, startTunnel } from "./cluster/checklist.ts";
 import { startReadmeCluster } from "./cluster/documented.ts";
 import { Machine } from "./cluster/machine.ts";
+import { Regions, TWO_DATACENTERS } from "./cluster/regions.ts";
 import { startRedis, testWith } from "./real_servers.ts";
 import { RespClient } from "./resp_client.ts";
 import { startEmbeddedCluster, startEmbeddedNode, startEngineNode, startRacks, untilReady } from "./test_node.ts";
@@ -38,6 +39,8 @@ export interface FrameworkOptions<Programs> {
   readonly rack?: Partial<Pick<Conf, "hashTag" | "hashTagPrefixes">>;
   /** Keeps the framework busy until the key `upgraded` exists. Meanwhile the servers of three racks are replaced. */
   readonly duringUpgrade?: (ports: Ports, programs: Programs) => Promise<void>;
+  /** True to also run it in two regions with the defaults, at a node in each. */
+  readonly inRegions?: boolean;
   /** Starts programs for all features, such as workers. */
   start?(ports: Ports): Promise<Programs>;
 }
@@ -74,6 +77,14 @@ const checklistCluster: Layout = {
       `rediss://${login!.user}:${login!.password}@127.0.0.1:${port}?ssl_ca_certs=${caFileIn(disk)}`
     );
     return Object.assign([stack.use(startTunnel(a)).port, stack.use(startTunnel(b)).port] as const, { directUrls });
+  },
+};
+
+const twoRegions: Layout = {
+  name: "two regions",
+  async start(stack) {
+    const regions = stack.use(await Regions.start("datacenter", TWO_DATACENTERS));
+    return [regions.nodesIn("eu")[0]!.ports.clients, regions.nodesIn("us")[0]!.ports.clients];
   },
 };
 
@@ -143,7 +154,7 @@ export function testFramework<Programs extends AsyncDisposable>(
 ): void {
   const { needs = [], sanitize = true, rack = { hashTag: "{}" }, duringUpgrade, start } = given;
   const options = { sanitizeOps: sanitize, sanitizeResources: sanitize };
-  for (const layout of layouts) {
+  for (const layout of given.inRegions ? [...layouts, twoRegions] : layouts) {
     testWith([...layout.needs ?? [], ...needs], `${name} on ${layout.name}`, async (test) => {
       await using stack = new AsyncDisposableStack();
       const ports = await layout.start(stack, rack);
