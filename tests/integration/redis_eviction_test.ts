@@ -1,11 +1,11 @@
 /** `replication: ordered` in front of Redis servers that evict keys, or are full. */
-import { assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch, equal } from "@std/assert";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import type { RealCluster } from "../support/cluster/real_cluster.ts";
 import { waitForReplicas } from "../support/cluster/redis_racks.ts";
 import { until } from "../support/program.ts";
 import { LOOPBACK_ADDRESSES, REDIS_7_0, type RedisOptions, startRedis, testWith } from "../support/real_servers.ts";
-import { RespClient } from "../support/resp_client.ts";
+import { type Args, RespClient } from "../support/resp_client.ts";
 
 const KEYS = 2000;
 const VALUE = "x".repeat(2000);
@@ -43,6 +43,32 @@ testWith([LOOPBACK_ADDRESSES, "redis-server"], "keys that one server evicts are 
     });
     await clients[server]!.call("CONFIG", "SET", "maxmemory", 0);
   }
+});
+
+testWith([LOOPBACK_ADDRESSES, "redis-server"], "a small server leaves another datacenter's hashes whole", async () => {
+  await using stack = new AsyncDisposableStack();
+  const small = { args: ["--maxmemory", "3mb", "--maxmemory-policy", "allkeys-random"] };
+  const servers = [stack.use(await startRedis()), stack.use(await startRedis(small))];
+  const nodes = servers.map(({ port }, i) => ({ datacenter: `dc${i}`, rack: "r1", tokens: [0], redisPort: port }));
+  const cluster = stack.use(await startConfiguredCluster(nodes, ["replication: ordered"]));
+  await until("rules are accepted", async () => (await cluster.node(1).fetch("/homes/merge?all")).status === 200);
+  const clients = await Promise.all([0, 1].map(async (node) => stack.use(await cluster.node(node).connect())));
+  const keys = Array.from({ length: KEYS }, (_, i) => `key ${i}`);
+  const inSteps = async (client: RespClient, commandOf: (key: string) => Args) => {
+    const replies = [];
+    for (let i = 0; i < KEYS; i += 50) replies.push(...await client.pipeline(keys.slice(i, i + 50).map(commandOf)));
+    return replies;
+  };
+  await inSteps(clients[0]!, (key) => ["HSET", key, "text", VALUE]);
+  for (const client of [...clients, ...clients]) await inSteps(client, (key) => ["HINCRBY", key, "count", 1]);
+  const valuesAt = async (client: RespClient) => {
+    const replies = await inSteps(client, (key) => ["HGETALL", key]);
+    return [...new Set(replies.map(({ items }) => items!.map(({ text }) => text.slice(0, 5)).sort().join()))].sort();
+  };
+  const found = () => Promise.all(clients.map(valuesAt));
+  const expected = [["4,count,text,xxxxx"], ["", "4,count,text,xxxxx"]];
+  await until("the values are whole or missing", async () => equal(await found(), expected), 30_000).catch(() => {});
+  assertEquals(await found(), expected);
 });
 
 testWith([LOOPBACK_ADDRESSES, "redis-server"], "full servers serve reads and deletions in every database", async () => {

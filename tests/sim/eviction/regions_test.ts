@@ -215,6 +215,23 @@ for (const store of ["file", "redis"] as const) {
   });
 }
 
+testInRegions("a value that only the third datacenter has kept wins, and moves", {
+  store: "redis",
+  flags: { copies: "1" },
+  nodes: { ap: 1, eu: 1, us: 1 },
+}, async (world) => {
+  const [ap, eu, us] = world.machines as [Machine, Machine, Machine];
+  await world.mustHome(ap, "all", MERGED);
+  await callAll(ap, "SET n 100", "SET lock held");
+  await assertOn(world, world.machines, "EXISTS n lock", "2");
+  for (const { volume } of [ap, eu]) for (const key of ["n", "lock"]) volume.store.redis!.evict(key);
+  await world.sleep(2000);
+  await Promise.all([call(ap, "INCR n"), call(eu, "INCR n")]);
+  await assertOn(world, world.machines, "GET n", "102");
+  await world.mustHome(us, "all", "ap");
+  assertEquals(await call(ap, "GET lock"), "held");
+});
+
 testCache("a client that caches a home's key hears of its deletion, although the copy is evicted", {
   flags: { copies: "1" },
   size: 1,
