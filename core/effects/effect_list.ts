@@ -224,6 +224,10 @@ export class EffectList {
       if (this.#offset > this.#partEnd) throw malformed();
     }
   }
+  /** The current effect as an object that owns its memory. */
+  get current(): Effect {
+    return effect.read(new BinaryReader(this.bytes, this.#start, this.#offset));
+  }
   /** False for an effect that may change all keys, such as FLUSHALL. */
   get hasKeys(): boolean {
     return this.bytes[this.#keys]! > 0;

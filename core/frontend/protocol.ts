@@ -15,6 +15,7 @@ import type { ClientAddress, SlotCodec } from "../pipeline/slots.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
 import type { CopyCodec, ItemCodec, KeyCodec } from "../contracts/copy_codec.ts";
 import type { Effect, KeyName } from "../effects/effect.ts";
+import type { ConditionCodec } from "../effects/conditions.ts";
 import type { PartCodec } from "../effects/parts.ts";
 import type { ExpiryCodec } from "../contracts/expiry_codec.ts";
 import type { NodeView } from "./node_view.ts";
@@ -498,6 +499,7 @@ export interface Protocol extends ErrorCodec {
   readonly slots?: SlotCodec;
   readonly expiry?: ExpiryCodec;
   readonly lateEffects?: LateEffectCodec;
+  readonly conditions: ConditionCodec;
   readonly copies?: CopyCodec;
   /** For a protocol without `copies`. Only the embedded engine answers its requests. */
   readonly engineKeys?: KeyCodec;

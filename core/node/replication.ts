@@ -112,7 +112,9 @@ export function createReplication(
   };
   const copyRate = options.logs?.copyRate;
   const mayDropReplies = () => owner.logs.version.allows(Feature.DroppedReplies);
-  return new Replication({ offersLog, ...ring, copyRate, timings, leases, mayDropReplies, sizes, requestBytesMax }, {
+  const mayLogConditions = () => owner.logs.version.allows(Feature.Conditions);
+  const formats = { mayDropReplies, mayLogConditions };
+  return new Replication({ offersLog, ...ring, copyRate, timings, leases, ...formats, sizes, requestBytesMax }, {
     ...parts,
     logger,
     datastore,

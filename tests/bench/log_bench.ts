@@ -20,6 +20,7 @@ import { RunningLogs } from "../../core/replication/running/running_logs.ts";
 import { noKeys } from "../support/log_cluster.ts";
 import { SimClock } from "../support/sim_clock.ts";
 import { median } from "./estimate.ts";
+import { noConditions } from "../support/no_conditions.ts";
 
 const IDS = [0, 1, 2];
 const REPLICA_SET = { id: 1, replicas: IDS, datacenter: 0, remote: [] };
@@ -88,7 +89,13 @@ const nodes: readonly RunningLogs[] = IDS.map((id) =>
     },
     sizes: logSizes(64 * 2 ** 20),
     keys: noKeys,
-    protocol: { isError: () => false, isFull: () => false, lateForm: (effect) => effect, keysOf: () => [] },
+    protocol: {
+      isError: () => false,
+      isFull: () => false,
+      lateForm: (effect) => effect,
+      keysOf: () => [],
+      conditions: noConditions,
+    },
   })
 );
 function deliver(): void {

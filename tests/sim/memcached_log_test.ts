@@ -158,7 +158,8 @@ Deno.test("Memcached: a counter that two datacenters create at once has the incr
   const [first, ...others] = [0, 1, 2, 3].map((node) =>
     (itemsAt(cluster, node, [..."abcd"]) as unknown[][]).map(([value, , , expiresAt]) => [value, expiresAt])
   );
-  assertEquals(first!.map(([value]) => value), ["8", "8", "8", "8"]);
+  // In one Memcached, the second `ma c N600` finds the counter, and increments it.
+  assertEquals(first!.map(([value]) => value), ["8", "8", "9", "8"]);
   for (const other of others) assertEquals(other, first);
 });
 

@@ -10,6 +10,7 @@ import { SLOW_MOVES } from "../../core/replication/cluster/log_sizes.ts";
 import { RunningLogs } from "../../core/replication/running/running_logs.ts";
 import type { KeyNames } from "../../core/replication/log/key_names.ts";
 import { SimClock } from "./sim_clock.ts";
+import { noConditions } from "./no_conditions.ts";
 
 /** For engines that never have keys. */
 export const noKeys: KeyNames = {
@@ -117,7 +118,13 @@ export class LogCluster implements Disposable {
         moves: SLOW_MOVES,
       },
       keys: noKeys,
-      protocol: { isError: () => false, isFull: () => true, lateForm: (effect) => effect, keysOf: () => [] },
+      protocol: {
+        isError: () => false,
+        isFull: () => true,
+        lateForm: (effect) => effect,
+        keysOf: () => [],
+        conditions: noConditions,
+      },
     });
   }
   get primary(): number {

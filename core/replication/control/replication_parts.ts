@@ -46,6 +46,8 @@ export interface ReplicationOptions {
   readonly leases: { readonly startedAt: number; areUsed: boolean; areSafe(): boolean };
   /** See `LogNode`. True by default. */
   readonly mayDropReplies?: () => boolean;
+  /** True if `Feature.Conditions` is allowed, as it is by default. */
+  readonly mayLogConditions?: () => boolean;
   readonly sizes: LogSizes;
   /** Memory for clients' requests that wait for their primary, bytes. */
   readonly requestBytesMax: number;
@@ -110,7 +112,14 @@ export interface ReplicationParts extends
   readonly coalescer?: LogNode["coalescer"];
   readonly protocol: Pick<
     Protocol,
-    "isError" | "readOutage" | "lateEffects" | "spanning" | "blocking" | "findKeys" | "createRequestParser"
+    | "isError"
+    | "readOutage"
+    | "lateEffects"
+    | "conditions"
+    | "spanning"
+    | "blocking"
+    | "findKeys"
+    | "createRequestParser"
   >;
   readonly marks: EvictionMarks | undefined;
   /** `Feature.LocalEviction` is allowed. */

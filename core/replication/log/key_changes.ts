@@ -89,6 +89,12 @@ export class KeyChanges {
   readonly knownOrdered: number[] = [];
   /** Positions of the key's snapshots. */
   #snapshots: number[] | undefined;
+  /** The newest write with a condition (effects/conditions.ts). */
+  conditioned = NEVER;
+  /** The newest write that has derived another key from this one. */
+  read = NEVER;
+  /** Positions of such writes, and of the key's expirations. */
+  #mentions: number[] | undefined;
   /** The epoch of the last change, in the order of the log. */
   #epoch: number | undefined;
   /**
@@ -103,10 +109,20 @@ export class KeyChanges {
   }
   /** The positions of the overwrites, ordered changes and snapshots after `position`, in the order of the log. */
   positionsAfter(position: number): number[] {
-    const tails = [this.overwrites, this.ordered, this.#snapshots ?? []].flatMap((positions) =>
-      positions.slice(positions.findLastIndex((other) => other <= position) + 1)
-    );
-    return [...new Set(tails)].sort((a, b) => a - b);
+    return tailOf([this.overwrites, this.ordered, this.#snapshots ?? []], position);
+  }
+  /** The positions of all changes, expirations and reads after `position`, in the order of the log. */
+  positionsSince(position: number): number[] {
+    return tailOf([this.overwrites, this.sums, this.ordered, this.#mentions ?? []], position);
+  }
+  /** The positions of the writes that have read the key, and of its expirations. */
+  get mentions(): readonly number[] {
+    return this.#mentions ?? [];
+  }
+  /** Records such an entry. `read` is its time if it has read the key, and `position` 0 if it isn't logged yet. */
+  addMention(read: Time, position: number, after: number): void {
+    this.read = newer(this.read, read);
+    if (position > 0) addPosition(this.#mentions ??= [], position, after);
   }
   addSnapshot(position: number, after: number): void {
     addPosition(this.#snapshots ??= [], position, after);
@@ -187,6 +203,13 @@ export class KeyChanges {
     addPosition(positions, position, after);
     if (kind === EffectKind.Remove) addPosition(this.removals, position, after);
   }
+}
+
+function tailOf(lists: readonly (readonly number[])[], position: number): number[] {
+  const tails = lists.flatMap((positions) =>
+    positions.slice(positions.findLastIndex((other) => other <= position) + 1)
+  );
+  return [...new Set(tails)].sort((a, b) => a - b);
 }
 
 function addPosition(positions: number[], position: number, after: number): void {

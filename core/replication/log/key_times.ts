@@ -12,6 +12,7 @@
  */
 import { FIXED_BYTES, readFixed } from "../../lib/binary_codec.ts";
 import type { ByteWriter } from "../../lib/bytes.ts";
+import { isAtNote } from "../../effects/conditions.ts";
 import { type Effect, EffectKind, type EntryId, EVICTED, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
@@ -152,7 +153,13 @@ export class KeyTimes implements TimesHead {
     effects.borrow(bytes);
     addEffects(bytes, offset, effects);
     if (effects.isEmpty) this.addCopies(bytes, offset);
-    else for (effects.rewind(); effects.next();) this.#addEffect(effects, stamp, isOwn);
+    else {
+      // An overwrite with a condition can still fail, so it counts as any other change.
+      let hasCondition = false;
+      for (effects.rewind(); effects.next();) {
+        this.#addEffect(effects, stamp, isOwn, hasCondition ||= isAtNote(effects));
+      }
+    }
   }
   /** Adds only the values that an entry has adopted in a resync. Such an entry has no effects. */
   addCopies(bytes: Uint8Array, offset: number): void {
@@ -166,7 +173,7 @@ export class KeyTimes implements TimesHead {
       if (stamp !== undefined) this.#update(operations, stamp, (record) => this.#addChange(record, stamp, true));
     }
   }
-  #addEffect(effect: EffectList, stamp: Stamp, isOwn: boolean): void {
+  #addEffect(effect: EffectList, stamp: Stamp, isOwn: boolean, hasCondition: boolean): void {
     const { kind, hasElements } = effect;
     if (!effect.hasKeys && kind === EffectKind.Overwrite) {
       const database = hasElements ? Number(effect.firstElement) : undefined;
@@ -186,7 +193,7 @@ export class KeyTimes implements TimesHead {
     // An `Exact` effect without a command names a key that a lost entry may have changed.
     if (kind === EffectKind.Exact && effect.start < effect.end) return;
     this.#update(effect, stamp, (record) => {
-      this.#addChange(record, stamp, kind === EffectKind.Overwrite);
+      this.#addChange(record, stamp, kind === EffectKind.Overwrite && !hasCondition);
       if (kind === EffectKind.Exact) this.#raise(record, Field.uncertainAt, stamp.timestamp);
       if (isOwn) this.#addOwn(record, this.end, this.end);
     });

@@ -14,6 +14,7 @@
  *
  * A value stores no timestamps. The history is built from the log, and only for a key that gets a late change.
  */
+import { isNote } from "../../effects/conditions.ts";
 import { type Effect, EffectKind, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import type { PartChange, PartCodec } from "../../effects/parts.ts";
@@ -44,7 +45,7 @@ export interface Merged {
 export function effectsOn(name: string, { effects }: Entry, codec: PartCodec | undefined): readonly KeyEffect[] {
   const { database, key } = toKeyName(name);
   const own = effects.filter((effect) =>
-    effect.database === database && effect.keys.includes(key) &&
+    effect.database === database && effect.keys.includes(key) && !isNote(effect) &&
     (effect.kind === EffectKind.Exact ? effect.bytes.length === 0 : !isKeyExpiration(effect))
   );
   const changes = codec?.changesOf(own);
@@ -57,7 +58,7 @@ function isKeyExpiration(effect: Effect): boolean {
   return effect.kind === EffectKind.Overwrite && isExpired(effect);
 }
 /** For an effect that the protocol doesn't describe, the value is a single part. */
-function changeByKind(effect: Effect): PartChange | undefined {
+export function changeByKind(effect: Effect): PartChange | undefined {
   const sum = `sum ${sumOf(effect)}`;
   return effect.kind === EffectKind.Commutative ? { type: sum, verb: "adjust", parts: [""], sum } : undefined;
 }

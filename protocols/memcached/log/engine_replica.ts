@@ -2,6 +2,7 @@
  * Memcached replicas in the embedded engine. An item has the same CAS value on all replicas. The value is a timestamp
  * in microseconds, so that another primary or datacenter doesn't reuse it for a different version.
  */
+import { isAtNote } from "../../../core/effects/conditions.ts";
 import type { ClientCommand, Effect, KeyName } from "../../../core/effects/effect.ts";
 import { EffectList } from "../../../core/effects/effect_list.ts";
 import {
@@ -27,7 +28,15 @@ import { keyAt } from "../inspection.ts";
 import { isError } from "../reply_parser.ts";
 import { existsCommand, existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
-import { effectsOf, flushEffect, flushTimeOf, hasFlag, mayCreate } from "./write_effects.ts";
+import {
+  comparesCas,
+  effectsOf,
+  flushEffect,
+  flushTimeOf,
+  hasFlag,
+  mayCreate,
+  mayHaveCondition,
+} from "./write_effects.ts";
 
 export class ItemLogs extends EngineLogs {
   readonly #host: ReplicaHost;
@@ -55,6 +64,7 @@ function itemOf({ items }: Engine, key: Uint8Array): Item | undefined {
 
 class ItemReplica extends EngineReplica {
   readonly #host: ReplicaHost;
+  readonly #range: KeyRange;
   readonly #requests = new RequestReader();
   readonly #out: ReplyWriter;
   readonly #reply = new Reply();
@@ -63,6 +73,7 @@ class ItemReplica extends EngineReplica {
 
   constructor(host: ReplicaHost, range: KeyRange) {
     super(host, range);
+    this.#range = range;
     this.#out = new ReplyWriter(host.replyBytesMax);
     this.#host = host;
   }
@@ -128,6 +139,13 @@ class ItemReplica extends EngineReplica {
   #write(write: Request, now: number): Reply {
     const { engine, engine: { items, random }, executor } = this.#host;
     const existed = mayCreate(write) && items.load(write.arg(1)) !== 0;
+    const { logsConditionsOf, mayLack: mayLackKey } = this.#range;
+    const key = logsConditionsOf && mayHaveCondition(write)
+      ? { database: 0, key: decodeLatin1(write.arg(1)) }
+      : undefined;
+    const logsCondition = key !== undefined && logsConditionsOf!(key);
+    const mayLack = logsCondition && mayLackKey?.(key) === true;
+    const before = logsCondition && comparesCas(write) ? itemOf(engine, write.arg(1))?.value.slice() : undefined;
     items.raiseCas(Math.floor(now) * 1000 + random.below(1000));
     const bytes = write.end - write.start;
     const isRefused = (bytes >= this.followerRoom || engine.lacksRoom(bytes)) && executor.refuse(write);
@@ -135,7 +153,7 @@ class ItemReplica extends EngineReplica {
     // Whether the item has become stale depends on its CAS value, and a failure may have removed it.
     if (write.command.name === "ms" && (reply.kind === ReplyKind.Error || hasFlag(write, "I"))) this.#addCopy(write);
     else {
-      const outcome = { reply, existed, cas: items.cas, evictsSilently: false };
+      const outcome = { reply, existed, cas: items.cas, evictsSilently: false, logsCondition, mayLack, before };
       for (const effect of effectsOf(write, outcome)) this.#effects.add(effect);
     }
     return reply;
@@ -188,6 +206,7 @@ class ItemReplica extends EngineReplica {
     try {
       isRefused = engine.lacksMargin(effects.byteCount, this.followerRoom) && this.#addsData(effects);
       for (effects.rewind(); !isRefused && effects.next();) {
+        if (isAtNote(effects)) continue;
         const { cas, start } = readEffect(effects);
         items.givenCas = cas;
         for (const request of this.#requests.all(effects.bytes, start, effects.end)) {

@@ -30,7 +30,7 @@ import type { KeyDumps } from "./key_dump.ts";
 import type { KeyScans } from "./key_scans.ts";
 import { isOwnKey, OWN_KEYS } from "./own_items.ts";
 import type { ServerLink } from "./server_link.ts";
-import { effectsOf, flushEffect, flushTimeOf, mayCreate } from "./write_effects.ts";
+import { comparesCas, effectsOf, flushEffect, flushTimeOf, mayCreate, mayHaveCondition } from "./write_effects.ts";
 
 /** Maximum keys per resync batch. Item sizes aren't known in advance, and can reach a megabyte. */
 const COPIED_KEYS_MAX = 64;
@@ -105,12 +105,20 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     const shard = write && this.#willChange(write);
     let existed = false;
     if (write !== undefined && mayCreate(write)) link.exists(decodeLatin1(write.arg(1)), (is) => existed = is === true);
+    const { logsConditionsOf } = this.#range;
+    const logsCondition = logsConditionsOf !== undefined && write !== undefined && mayHaveCondition(write) &&
+      logsConditionsOf({ database: 0, key: decodeLatin1(write.arg(1)) });
+    let before: Uint8Array | undefined;
+    if (logsCondition && comparesCas(write)) {
+      link.readItem(decodeLatin1(write.arg(1)), (item) => before = item.value.slice());
+    }
     link.send(mask.toServer(request) ?? request, (reply) => {
       if (reply === undefined) return task.failed();
       let effects = NO_EFFECTS;
       try {
         if (write !== undefined) {
-          effects = EffectList.of(effectsOf(write, { reply, existed, cas: 0, evictsSilently: true }));
+          const outcome = { reply, existed, cas: 0, evictsSilently: true, logsCondition, before };
+          effects = EffectList.of(effectsOf(write, outcome));
         }
         reply = mask.toClient(name, reply);
       } catch (error) {
@@ -178,7 +186,8 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     const { link } = this.#server;
     for (const request of this.#requests.all(bytes, readEffect({ bytes, start, end }).start, end)) {
       const key = decodeLatin1(request.arg(1));
-      if (OWN_KEYS.includes(key)) continue;
+      // The command of a note only reads.
+      if (OWN_KEYS.includes(key) || request.command.name === "me") continue;
       // If the write fails (out of memory, for example), delete the key: its old value is stale.
       link.send(request, (reply) => void (reply?.kind === ReplyKind.Error && link.send(metaRequest("md", key, []))));
     }

@@ -5,16 +5,18 @@
  *     write                      reply        effect
  *     add, replace, cas          STORED       set
  *     ms k 5 C17 ME c            HD           ms k 5
- *     add of 0, 1 or nothing     STORED       add for other datacenters, and set for the replicas of this log
  *     incr, decr, append, touch  success      the same
  *     gat 60 a b                              touch a 60, touch b 60
  *     ma k N0 J5, mg k N30       created      ms
  *     delete                     any          md: a server can have evicted a key that other replicas still have
  *     any other                  a miss       md, for the replicas of this log only, and for the same reason
  *
+ * With other datacenters, a note with the condition precedes the effect (core/effects/conditions.ts).
+ *
  * After `decr`, servers can pad a shortened number differently. A resync that reads a stale item uses up the right to
  * recache it (flag W) on that server.
  */
+import { type Condition, noteOf, Test } from "../../../core/effects/conditions.ts";
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
 import { decodeLatin1, encodeLatin1, LF, NO_BYTES, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -22,7 +24,8 @@ import type { Request } from "../../../core/pipeline/request.ts";
 import { type MemcachedCommand, Syntax } from "../commands.ts";
 import { RELATIVE_SECONDS_MAX } from "../expiry.ts";
 import { startsWith } from "../reply_parser.ts";
-import { deletionOf, effectOf, partsOf, requestOf } from "./item_effects.ts";
+import { digestOf } from "./conditions.ts";
+import { deletionOf, effectOf, metaRequest, partsOf, requestOf } from "./item_effects.ts";
 
 /** What the datastore knows about a write that it has run. */
 export interface Outcome {
@@ -33,6 +36,12 @@ export interface Outcome {
   readonly cas: number;
   /** The datastore evicts keys without notice. */
   readonly evictsSilently: boolean;
+  /** True if the write is logged with its condition. */
+  readonly logsCondition?: boolean;
+  /** With `logsCondition`: true if this datacenter may have evicted the item, while others have it. */
+  readonly mayLack?: boolean;
+  /** With `logsCondition`, for a write that `comparesCas`: the item's value before it. */
+  readonly before?: Uint8Array | undefined;
 }
 
 /** The values with which clients create a list for `append`, or a counter. */
@@ -66,6 +75,14 @@ export function mayCreate(write: Request): boolean {
   return hasFlag(write, "N");
 }
 
+export function comparesCas(write: Request): boolean {
+  return write.command.name === "cas" || hasFlag(write, "C");
+}
+/** False for the most common writes, which need no further look. */
+export function mayHaveCondition({ command: { name } }: Request): boolean {
+  return name === "add" || name === "replace" || name === "cas" || name.length === 2;
+}
+
 /** Returns the effects of an executed write. `write` must have absolute times, and must not be `flush_all`. */
 export function effectsOf(write: Request, outcome: Outcome): Effect[] {
   const { reply, evictsSilently } = outcome;
@@ -87,7 +104,7 @@ export function effectsOf(write: Request, outcome: Outcome): Effect[] {
     return name === "set" || (name === "ms" && "S".includes(mode)) ? [deletionOf(key)] : [];
   }
   const isMiss = isOneOf(MISSES) || (isOneOf(["NOT_STORED", "NS"]) && name !== "add" && mode !== "E");
-  if (name === "delete" || (name === "md" && isMiss)) return [deletionOf(key)];
+  if (name === "delete" || (name === "md" && isMiss && !comparesCas(write))) return [deletionOf(key)];
   if (isMiss) return evictsSilently ? [deletionOf(key, EffectKind.Exact)] : [];
   if (isOneOf(REFUSALS)) return [];
   const repeated = repeat(write, words, flags, mode, outcome.existed);
@@ -95,6 +112,16 @@ export function effectsOf(write: Request, outcome: Outcome): Effect[] {
   const [kind, parts] = repeated;
   // After a silent eviction, another datacenter may still have the old counter, which must be replaced.
   const start = kind === EffectKind.Overwrite && !evictsSilently ? startShared(name, flags, mode, parts) : undefined;
+  if (outcome.logsCondition && (start === undefined || !outcome.mayLack)) {
+    const other = (existed: boolean) => {
+      const found = repeat(write, words, flags, mode, existed);
+      return found && effectOf(found[0], key, outcome.cas, ...found[1]);
+    };
+    const effect = effectOf(kind, key, outcome.cas, ...parts);
+    const condition = conditionOf(write, mode, outcome, other);
+    if (condition === undefined) return [effect];
+    return [noteOf(effectOf(kind, key, 0, metaRequest("me", key, [])), condition, 1), effect];
+  }
   if (start === undefined) return [effectOf(kind, key, outcome.cas, ...parts)];
   return [
     effectOf(EffectKind.Other, key, outcome.cas, ...start),
@@ -102,9 +129,25 @@ export function effectsOf(write: Request, outcome: Outcome): Effect[] {
   ];
 }
 
+/** The condition that a successful write has passed. `other` returns its effect if the item had existed, or hadn't. */
+function conditionOf(
+  write: Request,
+  mode: string,
+  { before, existed }: Outcome,
+  other: (existed: boolean) => Effect | undefined,
+): Condition | undefined {
+  const { name } = write.command;
+  if (before !== undefined) return { test: Test.Unchanged, operand: digestOf(before) };
+  if (name === "add" || (name === "ms" && mode === "E")) return { test: Test.Absent };
+  if (name === "replace" || (name === "ms" && mode === "R")) return { test: Test.Present };
+  if (!mayCreate(write) || (name === "ms" && mode !== "A" && mode !== "P")) return undefined;
+  return { test: existed ? Test.Present : Test.Absent, otherwise: other(!existed) };
+}
+
 /**
- * If a write has created a counter or a list, returns requests that create it only where it is missing. Another
- * datacenter may have created it too, and a `set` would erase its changes. `line` and `data` store the item.
+ * If a write has created a counter or a list, returns requests that create it only where it is missing, because a `set`
+ * would erase another datacenter's changes. A condition does that too, but not if the item was only evicted here. `line`
+ * and `data` store the item.
  */
 function startShared(name: string, flags: readonly string[], mode: string, [line, data]: readonly Uint8Array[]) {
   if (name !== "add" && name !== "ma" && (name !== "ms" || mode !== "E")) return undefined;

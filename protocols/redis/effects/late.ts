@@ -7,6 +7,7 @@ import type { CommandTable } from "../commands/command_table.ts";
 import { findKeys } from "../commands/multi_key.ts";
 import { RedisRequestParser } from "../commands/request_parser.ts";
 import { encodeCommands } from "../wire/build_request.ts";
+import { RedisConditions } from "./conditions.ts";
 import { SCRIPT_ARGS_MAX } from "./later_streams.ts";
 import { RedisParts } from "./parts.ts";
 import { idArgOf } from "./streams.ts";
@@ -28,6 +29,7 @@ export class LateEffects {
   readonly #parser: RedisRequestParser;
   readonly #keys = new KeyList();
   readonly parts = new RedisParts((effect) => this.#parse(effect));
+  readonly conditions = new RedisConditions((effect) => this.#parse(effect));
 
   constructor(table: CommandTable) {
     this.#parser = new RedisRequestParser(table, { maxRequestBytes: Infinity });

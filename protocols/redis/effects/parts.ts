@@ -37,6 +37,8 @@ const shapes: ReadonlyMap<string, Shape> = new Map(Object.entries({
   incr: counter,
   incrby: counter,
   incrbyfloat: shape("string", "adjust", 0),
+  // Any other SET is an overwrite.
+  set: shape("string", "assign", 0),
   setbit: shape("bitmap", "assign", 2),
   pfadd: shape("hyperloglog", "adjust", 0, 0, "union"),
   hdel: shape("hash", "remove", 1),
@@ -45,6 +47,8 @@ const shapes: ReadonlyMap<string, Shape> = new Map(Object.entries({
   hmset: shape("hash", "assign", 2),
   // HPEXPIREAT key time FIELDS count field [field ...]
   hpexpireat: { ...shape("hash", "adjust", 1), first: 5 },
+  hpersist: { ...shape("hash", "adjust", 1), first: 4 },
+  hsetnx: shape("hash", "adjust", 2),
   hset: shape("hash", "assign", 2),
   sadd: shape("set", "assign", 1),
   srem: shape("set", "remove", 1),

@@ -241,7 +241,9 @@ local function wrap(raises)
     if kind==2 then
       if value==0 then return value end
       local time=must('PEXPIRETIME',key)
-      if time>0 then publish(1,'PEXPIREAT',key,time) else publish(1,'DEL',key) end
+      if time>0 then publish(1,'PEXPIREAT',key,time,unpack(args,4))
+      elseif #args>3 then publish(1,'PEXPIREAT',key,0,unpack(args,4))
+      else publish(1,'DEL',key) end
     elseif kind==9 then
       if value>0 then publish(value,args,type(members)=='table' and {unpack(members,1,math.min(value,#members))} or {}) end
     elseif kind==5 then
@@ -274,9 +276,16 @@ local function wrap(raises)
       local keys=call('COMMAND','GETKEYS',unpack(args))
       if keys.err then publish(value,args) else for i=1,#keys do copy(keys[i]) end end
     else
+      local time=kind==3 and #args>3 and must('PEXPIRETIME',key) or 0
+      if IS_SHARED and time>0 and upper(name)=='SET' then
+        for i=4,#args-1 do
+          local isValue=i>4 and find(upper(args[i-1]),'^IF')
+          if not isValue and find(upper(args[i]),'^[EP]X$') then args[i],args[i+1]='PXAT',time end
+        end
+        time=0
+      end
       publish(value,args)
-      if kind==3 and #args>3 then
-        local time=must('PEXPIRETIME',key)
+      if kind==3 then
         if time>0 then publish(1,'PEXPIREAT',key,time) end
       elseif kind==4 and value then
         for i=3,6 do

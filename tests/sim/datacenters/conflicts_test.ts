@@ -26,7 +26,7 @@ const merged: readonly Case[] = [
   ["ZADD % 0 m", "ZADD % 2 m", "ZADD % 1 m", "ZSCORE % m", 1],
   ["ZADD % 0 m", "ZADD % GT 2 m", "ZADD % GT 1 m", "ZSCORE % m", 2],
   ["ZADD % 0 m", "ZINCRBY % 0.5 m", "ZINCRBY % 0.25 n", "ZRANGE % 0 -1 WITHSCORES", "[n 0.25 m 0.5]"],
-  ["SADD % m n o", "SREM % m", "SMOVE % % m; SMOVE % moved n", "SCARD %", 2],
+  ["SADD % m n o", "SREM % m", "SMOVE % % m; SMOVE % moved n", "SCARD %", 1],
   ["ZADD % 1 a 5 b 6 c", "ZADD % 7 d", "ZREMRANGEBYSCORE % 0 2; ZADD % 8 e", "ZRANGE % 0 -1", "[b c d e]"],
   ["ZADD % 1 a 5 b 6 c", "ZREMRANGEBYRANK % 0 -3", "ZADD % 0 d", "ZRANGE % 0 -1", "[d b c]"],
   ["ZADD % 0 a 0 b 0 c", "ZREMRANGEBYLEX % - (b", "ZADD % 0 a", "ZRANGE % 0 -1", "[a b c]"],
@@ -81,7 +81,8 @@ testOrdered("a shared leaderboard is settled once, while both datacenters keep w
     for (const [i, client] of clients.entries()) {
       client.send([step % 7 === i ? ["ZREM", "board", step % 5] : ["ZADD", "board", 100 + step + i, step % 5]]);
       if (step % 50 === 0) client.send([["ZREMRANGEBYRANK", "board", 0, -21]]);
-      if (step === 10) client.send([["ZADD", "board", "XX", i, "old19"]]);
+      if (step === 10) client.send([["ZINCRBY", "board", `0.${i + 1}`, "old19"]]);
+      if (step % 3 === 0) client.send([["ZADD", "board", "XX", 50 + i, "old18"]]);
     }
     await cluster.clock.run(10);
   }

@@ -3,7 +3,8 @@ import type { SeededRandom } from "../../../core/system/random.ts";
 
 export const requirements = {
   "differ": "all datacenters end with equal values",
-  "wrong-value": "each string, field, member and score is that of one datastore that ran the writes in timestamp order",
+  "wrong-value":
+    "each string, field, member and score is that of one datastore that ran the commands in timestamp order",
   "older-wins": "a key that is only set and deleted has that value even if a backlog has overflowed",
   "wrong-expiry": "so is the expiry time, unless the key is a collection that was emptied",
   "lost-expiry": "a key that every writer gave a TTL expires",
@@ -22,6 +23,8 @@ export interface Key {
   readonly name: string;
   /** True if it is only set and deleted. Other keys need only be equal after a backlog has overflowed. */
   readonly isOnlyOverwritten?: boolean;
+  /** Its commands in timestamp order. */
+  readonly history?: readonly string[];
   /** Creates the key in the first datacenter. */
   begin?(random: SeededRandom): Promise<void>;
   write(datacenter: number, random: SeededRandom): Promise<void>;

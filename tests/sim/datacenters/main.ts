@@ -9,6 +9,7 @@ const HELP = `
   --fault KIND     inject only this fault; several with commas, or "all": ${faults.join(", ")}
   --datacenters N  2 or 3
   --clocks         the clocks of a minority of nodes or datacenters also jump
+  --history        print the commands of each key with a wrong value
   --names          in place of the random faults, compare two runs whose datacenters have swapped their names
 
 Checks:
@@ -16,7 +17,7 @@ ${Object.entries(requirements).map(([kind, text]) => `  ${kind.padEnd(18)}${text
 
 export const datacenters = commandLineOf({
   help: HELP,
-  flags: ["names", "clocks"],
+  flags: ["names", "clocks", "history"],
   options: ["store", "fault", "datacenters"],
   main(args, seeds) {
     const store = select("store", args.store, stores)?.[0] ?? (args.names ? "embedded" : undefined);
@@ -30,7 +31,7 @@ export const datacenters = commandLineOf({
     };
     return runSeeds(seeds, async (seed, record) => {
       const plan = generate(seed, fixed);
-      const violations = await (args.names ? compareNames : simulate)(plan, seed);
+      const violations = await (args.names ? compareNames(plan, seed) : simulate(plan, seed, args.history));
       if (violations.length > 0) console.log(`seed ${seed}: ${describe(plan)}`);
       for (const { kind, text } of violations) console.log(`    ${kind}: ${text}`);
       record({}, violations);

@@ -1,7 +1,7 @@
 /** What a seed runs: a layout, and the faults that may strike it. */
 import { SeededRandom } from "../../../core/system/random.ts";
 
-export const stores = ["embedded", "file", "redis", "memcached"] as const;
+export const stores = ["embedded", "file", "redis", "memcached", "memcached-server"] as const;
 /** With `spill`, the backlog outgrows memory. With `overflow`, it also outgrows its limit. */
 export const faults = ["cut", "relay", "restart", "failover", "skew", "overflow", "spill"] as const;
 export type Fault = typeof faults[number];
@@ -13,6 +13,8 @@ export interface Plan {
   readonly faults: readonly Fault[];
   readonly writes: number;
   readonly hasWrongClocks?: boolean;
+  /** The cluster keeps the formats of the previous release. */
+  readonly isHeld?: boolean;
   /** Names the datacenters in the opposite order. */
   readonly isMirrored?: boolean;
 }
@@ -20,9 +22,12 @@ export interface Plan {
 export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
   const random = new SeededRandom(seed);
   const datacenters = random.below(3) === 0 ? 3 : 2;
-  const racks = random.below(3) === 0 ? 3 : 1;
+  const racks = random.below(4) === 0 ? 3 : 1;
   const store = stores[random.below(stores.length)]!;
-  const chosen = faults.filter((fault) => fault === "cut" || random.below(fault === "overflow" ? 4 : 2) === 0);
+  // Three racks take three times as long, and are only worth that with failovers.
+  const chosen = faults.filter((fault) =>
+    fault === "cut" || fault === "failover" || random.below(fault === "overflow" ? 4 : 2) === 0
+  );
   const plan: Plan = { datacenters, racks, store, faults: chosen, writes: 400, ...fixed };
   return { ...plan, faults: plan.faults.filter((fault) => isPossible(fault, plan)) };
 }

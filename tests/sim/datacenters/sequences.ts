@@ -115,12 +115,37 @@ export class OrderedKey implements Key {
 
   async write(datacenter: number, random: SeededRandom): Promise<void> {
     const write = this.writes[random.below(this.writes.length)]!;
-    await this.world.call(datacenter, write.replace("%", this.name).replace("#", `${++this.#count}`).split(" "));
+    const words = write.replaceAll("%", this.name).replaceAll("#", `${++this.#count}`).split(" ");
+    await this.world.call(datacenter, words);
   }
   async read(datacenter: number): Promise<string> {
-    const call = (words: Words) => this.world.call(datacenter, words).then(show);
-    const type = await call(["TYPE", this.name]);
-    if (type === "list") return await call(["LRANGE", this.name, 0, -1]);
-    return `${type} ${await call([type === "hash" ? "HVALS" : "GET", this.name])}`;
+    const call = (...words: Words) => this.world.call(datacenter, words).then(show);
+    const names = this.writes.some((write) => write.includes("%2")) ? [this.name, `${this.name}2`] : [this.name];
+    const values = await Array.fromAsync(names, async (name) => {
+      // Each datacenter expires a key by its own clock.
+      if (Number(await call("PTTL", name)) !== -1) return "none";
+      const type = await call("TYPE", name);
+      if (type === "list") return await call("LRANGE", name, 0, -1);
+      if (type === "set") return await call("SORT_RO", name, "ALPHA");
+      return `${type} ${await call(type === "hash" ? "HVALS" : "GET", name)}`;
+    });
+    return values.join(", ");
+  }
+}
+
+/** Like `OrderedKey`, for an item that gets appends and increments as well as `cas`. */
+export class OrderedItem implements Key {
+  constructor(readonly name: string, readonly world: Datacenters) {}
+
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    const { name, world } = this;
+    const [head] = await world.callMemcached(datacenter, `mg ${name} c`);
+    const store = (command: string, end = "") => `${command} ${name} 0 0 1${end}\r\n${random.below(10)}`;
+    const cas = store("cas", ` ${head!.split(" c")[1] ?? 1}`);
+    const writes = [store("add"), store("append"), cas, cas, `incr ${name} 1`, `decr ${name} 1`, `delete ${name}`];
+    await world.callMemcached(datacenter, writes[random.below(writes.length)]!);
+  }
+  async read(datacenter: number): Promise<string> {
+    return (await this.world.callMemcached(datacenter, `mg ${this.name} v`))[1]?.trim() ?? "none";
   }
 }

@@ -6,8 +6,8 @@ import { SeededRandom } from "../../../core/system/random.ts";
 import { jumpClocks } from "../../support/wrong_clocks.ts";
 import type { Key, Report, Requirement } from "./key.ts";
 import type { Plan } from "./plan.ts";
-import { familyNames, MemcachedRegister, OverwrittenKey, RedisRegister } from "./registers.ts";
-import { OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
+import { conditionalFamilyNames, familyNames, MemcachedRegister, OverwrittenKey, RedisRegister } from "./registers.ts";
+import { OrderedItem, OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
 import { Datacenters } from "./world.ts";
 
 export interface Violation {
@@ -18,11 +18,19 @@ export interface Violation {
 /** A cut of this length is reported to operators, so its end is reported too. */
 const NOTICED_MS = 5000;
 /** Late effects, such as those of a short TTL, have this long to show. */
-const AFTERMATH_MS = 8000;
+const AFTERMATH_MS = 5000;
 const WRITES_PER_FAULT = 50;
 
 /** The size of the writes that push a key's last write out of a small log. */
 const FILLER = "x".repeat(400);
+
+/** Conditions that the entries don't always decide, or that depend on the time. `%2` is a second key. */
+const UNDECIDED_WRITES = {
+  lock: ["SET % # NX PX 150", "SET % # NX PX 900", "SET % # NX", "SET % # XX", "PEXPIRE % 900", "PERSIST %", "DEL %"],
+  pair: ["MSETNX % # %2 #", "MSETEX 2 % # %2 # XX", "SET % #", "DEL %", "DEL %2", "RENAMENX % %2", "COPY %2 %"],
+  moves: ["SADD % a b", "SADD %2 a", "SMOVE % %2 a", "SMOVE %2 % a", "SMOVE % %2 b", "SREM % a", "SREM %2 a b"],
+  mixed: ["SET % # NX", "SET % # XX", "SET % 1", "SET % # IFEQ 1", "INCR %", "APPEND % 1", "HSETNX % f #", "HDEL % f"],
+};
 
 function keysOf(world: Datacenters): Key[] {
   const count = world.plan.faults.includes("overflow") ? 24 : 0;
@@ -31,17 +39,24 @@ function keysOf(world: Datacenters): Key[] {
 async function fill(world: Datacenters, datacenter: number): Promise<void> {
   const name = `filler${datacenter}`;
   for (let count = 30; count > 0; count--) {
-    if (world.plan.store !== "memcached") await world.call(datacenter, ["SET", name, FILLER]);
+    if (!world.plan.store.startsWith("memcached")) await world.call(datacenter, ["SET", name, FILLER]);
     else await world.callMemcached(datacenter, `set ${name} 0 0 ${FILLER.length}\r\n${FILLER}`);
   }
 }
 function mergedKeysOf(world: Datacenters): Key[] {
   const { store } = world.plan;
-  if (store === "memcached") return Array.from({ length: 12 }, (_, i) => new MemcachedRegister(`item${i}`, world));
+  if (store.startsWith("memcached")) {
+    const items = Array.from({ length: 12 }, (_, i) => new MemcachedRegister(`item${i}`, world, i % 2 === 1));
+    return [...items, new OrderedItem("list", world)];
+  }
   return [
     ...familyNames.flatMap((family) =>
-      [false, false, true].map((mayEmpty, i) => new RedisRegister(`${family}${i}`, world, family, mayEmpty))
+      [false, true].map((mayEmpty, i) => new RedisRegister(`${family}${i}`, world, family, mayEmpty))
     ),
+    ...conditionalFamilyNames.flatMap((family) =>
+      [false, true].map((mayEmpty, i) => new RedisRegister(`${family}${i}`, world, family, mayEmpty))
+    ),
+    ...Object.entries(UNDECIDED_WRITES).map(([name, writes]) => new OrderedKey(name, world, writes)),
     ...[0, 1].map((i) => new Queue(`queue${i}`, world)),
     ...[300, 2500].map((ms) => new RateLimiter(`limiter${ms}`, world, ms)),
     ...[2500, 600_000].map((ms) => new RateLimiter(`reset${ms}`, world, ms, true)),
@@ -89,7 +104,8 @@ async function recover(world: Datacenters, keys: readonly Key[], report: Report)
   return await readAll(world, keys, (text) => report("differ", text));
 }
 
-export async function simulate(plan: Plan, seed: number): Promise<Violation[]> {
+/** With `showsHistory`, the text of a violation has the key's commands. */
+export async function simulate(plan: Plan, seed: number, showsHistory = false): Promise<Violation[]> {
   const violations: Violation[] = [];
   const report: Report = (kind, text) => void violations.push({ kind, text });
   const random = new SeededRandom(seed);
@@ -114,7 +130,10 @@ export async function simulate(plan: Plan, seed: number): Promise<Violation[]> {
     if (plan.faults.includes("restart")) await world.restart(random.below(plan.datacenters));
   }
   for (const key of (await recover(world, keys, report)).keys()) {
-    if (!overflows || key.isOnlyOverwritten) await key.check?.(report);
+    if (!overflows || key.isOnlyOverwritten) {
+      const history = showsHistory ? key.history ?? [] : [];
+      await key.check?.((kind, text) => report(kind, [text, ...history].join("\n        ")));
+    }
   }
   return violations;
 }

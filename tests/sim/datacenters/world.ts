@@ -6,10 +6,10 @@ import type { RespReply } from "../../support/resp_value.ts";
 import { racks, SimCluster } from "../../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../../support/sim_memcached.ts";
 import type { Plan } from "./plan.ts";
-import type { TimedChange } from "./reference.ts";
+import type { TimedCommand, Words } from "./reference.ts";
 
-export type Words = readonly (string | number)[];
-export type Time = Omit<TimedChange, "change">;
+export type { Words };
+export type Time = Pick<TimedCommand, "timestamp" | "epoch">;
 
 const SKEW_MS = 400;
 /** An eighth of it is for the log: about 150 entries. */
@@ -17,6 +17,7 @@ const SMALL_HEAP_BYTES = 80_000;
 const SMALL_BACKLOG_BYTES = 2_000;
 
 export class Datacenters implements AsyncDisposable {
+  readonly testsAgain = true;
   /** The links that are cut, as pairs of datacenters. */
   #cuts: (readonly [number, number])[] = [];
   /** By datacenter, the time of the last entry that `timeOfLastWrite` has found. */
@@ -34,15 +35,17 @@ export class Datacenters implements AsyncDisposable {
       splitsOnceIn: 8,
       hasDisks: plan.store === "file",
       hasRedis: plan.store === "redis",
-      hasBacklogFiles: plan.store === "file" || plan.store === "redis",
+      hasMemcached: plan.store === "memcached-server",
+      hasBacklogFiles: plan.store !== "embedded" && plan.store !== "memcached",
       ...plan.faults.includes("spill") && { heapLimitBytes: SMALL_HEAP_BYTES },
       ...plan.faults.includes("overflow") &&
         { heapLimitBytes: SMALL_HEAP_BYTES, archiveBytes: seed % 2 * SMALL_BACKLOG_BYTES },
       conf: {
         replication: "ordered",
+        holdUpgrade: plan.isHeld === true,
         readConsistency: Consistency.Quorum,
         writeConsistency: Consistency.Quorum,
-        dataStore: plan.store === "memcached" ? "memcached" : "redis",
+        dataStore: plan.store.startsWith("memcached") ? "memcached" : "redis",
       },
     });
     const world = new Datacenters(cluster, plan);

@@ -18,6 +18,7 @@ import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCo
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
 import type { Network, Process } from "./network.ts";
 import { type ClockOptions, NodeClock } from "./node_clock.ts";
+import { noConditions } from "../../support/no_conditions.ts";
 
 export type Packet = { readonly replicaSet: number; readonly message: Message } | Heartbeat | {
   readonly type: "pause";
@@ -133,6 +134,7 @@ export class SimNode implements Process<Packet> {
         isError: () => false,
         isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),
         lateForm,
+        conditions: noConditions,
         keysOf: (effect) => keysOfEffect(effect).map((key) => ({ database: 0, key })),
       },
     });

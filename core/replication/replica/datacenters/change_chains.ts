@@ -11,7 +11,7 @@
  */
 import { assert } from "../../../lib/assert.ts";
 import { EffectKind } from "../../../effects/effect.ts";
-import { type Expiration, KeyChanges, type Time } from "../../log/key_changes.ts";
+import { type Expiration, KeyChanges, newer, type Time } from "../../log/key_changes.ts";
 import { NameTable, NO_RECORD } from "../../log/name_table.ts";
 
 /** A key is pinned instead of getting more records than this. */
@@ -37,10 +37,13 @@ const Step = {
   /** `value` is the position. */
   Snapshot: 65,
   Mixed: 66,
+  Condition: 67,
   /** `value` is the position in the entry's ID. One more is added if it is this datacenter's own, two if certain. */
   Expiration: 68,
   /** `value` is an element of one of `knownOf`, whose index is added. The datacenter takes the timestamp's place. */
   Known: 72,
+  /** `value` is the position. */
+  Mention: 75,
 } as const;
 const KIND_MASK = 7;
 export const Flag = {
@@ -161,6 +164,13 @@ export class ChangeChains {
   addSnapshot(key: number, position: number, after: number): void {
     this.#update(key, Step.Snapshot, NO_TIME, position, "", after);
   }
+  setConditioned(key: number, time: Time): void {
+    this.#update(key, Step.Condition, time, 0);
+  }
+  /** See `KeyChanges.addMention`. */
+  addMention(key: number, read: Time | undefined, position: number, after: number): void {
+    this.#update(key, Step.Mention, read ?? NO_TIME, position, "", after);
+  }
   /** Raises `KeyChanges.mixedAt`. */
   setMixed(key: number, timestamp: number): void {
     this.#update(key, Step.Mixed, NO_TIME, timestamp);
@@ -219,6 +229,8 @@ function apply(changes: KeyChanges, step: number, time: Time, value: number, sum
   } else if (step === Step.Expiry) changes.setExpiry(value, time);
   else if (step === Step.Snapshot) changes.addSnapshot(value, after);
   else if (step === Step.Mixed) changes.mixedAt = Math.max(changes.mixedAt, value);
+  else if (step === Step.Condition) changes.conditioned = newer(changes.conditioned, time);
+  else if (step === Step.Mention) changes.addMention(time, value, after);
   else if (step < Step.Known) {
     const id = { epoch: time.epoch, position: value };
     changes.expire({ id, time, isCertain: (step & 2) !== 0 }, (step & 1) !== 0);

@@ -6,9 +6,11 @@
  * usually the replication delay between the datacenters.
  */
 import { decodeLatin1, equalBytes } from "../../../lib/bytes.ts";
+import { isAtNote, isNote } from "../../../effects/conditions.ts";
 import {
   CONTINUES_KEY,
   continuesKey,
+  type Effect,
   EffectKind,
   type EntryId,
   EVICTED,
@@ -18,6 +20,7 @@ import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import type { LogReplicaSet } from "../../cluster/log_types.ts";
+import { nameOf } from "../../log/entry_log.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { type Expiration, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import type { KeyNames } from "../../log/key_names.ts";
@@ -27,7 +30,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import { CHAIN_MAX, ChangeChains, Flag } from "./change_chains.ts";
-import { Flushes } from "./whole_databases.ts";
+import { Flushes, Swaps } from "./whole_databases.ts";
 
 /**
  * Once the log has dropped most of the indexed entries, the index is reset if it has more keys than this, and more than
@@ -49,7 +52,7 @@ const BUSY_CHANGES = 4096;
 export const STEP_ENTRIES = 5000;
 
 /** What the index reports when it finds a server's expirations and lost writes. */
-export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<LogProtocol, "parts"> {
+export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<LogProtocol, "keysOf" | "parts"> {
   /** Called when a key has expired here, but may still exist in `datacenter`. */
   onExpiredEarly(name: string, datacenter: number): void;
   /** Called when a key may be wrong here for a reason that has no time, and that other datacenters can't detect. */
@@ -58,11 +61,17 @@ export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<Log
 
 export class KeyIndex {
   readonly flushes: Flushes = new Flushes();
+  readonly swaps: Swaps = new Swaps();
   /** The positions of the entries that change whole databases. */
   keyless: number[] = [];
   readonly busy: Set<string> = new Set();
   /** The time of the newest change to any key. */
   last = NEVER;
+  /** The newest of all keys' `KeyChanges.conditioned`, and of their `KeyChanges.read`. */
+  conditioned = NEVER;
+  read = NEVER;
+  /** Up to this timestamp, values may include changes that a resync has brought, and whose entries are missing. */
+  copiedAt = 0;
   /** True if there are at least two other datacenters. */
   readonly hasThird: boolean;
   /** True between the steps of `catchUp`. */
@@ -94,10 +103,11 @@ export class KeyIndex {
   #begin(position: number): void {
     this.#keys = new ChangeChains();
     this.flushes.clear();
+    this.swaps.clear();
     this.busy.clear();
     this.keyless = [];
     this.#unindexed = undefined;
-    this.last = NEVER;
+    this.last = this.conditioned = this.read = NEVER;
     this.isBehind = false;
     this.#after = this.#end = position;
   }
@@ -127,6 +137,21 @@ export class KeyIndex {
   get end(): number {
     return this.#end;
   }
+  /** The position after which the indexed entries begin. */
+  get start(): number {
+    return this.#after;
+  }
+  /** The entries that are missing in the index aren't newer than this timestamp. */
+  get since(): number {
+    const { oldest, archiveBase, newestTimestamp } = this.#log;
+    return Math.max(archiveBase.timestamp, this.#after <= oldest ? 0 : Math.min(this.#since, newestTimestamp));
+  }
+  /** The last of those entries in each epoch. */
+  get unindexed(): readonly EntryId[] {
+    const log = this.#log;
+    if (this.#after <= log.oldest) return log.archiveBase.version;
+    return this.#unindexed ??= log.baseAt(this.#after, log.archiveBase, log.oldest).version;
+  }
   /** True if the index has all entries from `timestamp` on. */
   reaches(timestamp: number): boolean {
     return this.#after === 0 || this.#since <= timestamp;
@@ -147,9 +172,15 @@ export class KeyIndex {
     this.#keys.trim();
     for (const effect of entry.effects) {
       if (isFlush(effect)) this.flushes.add(databasesOf(effect)[0], time);
+      else if (effect.keys.length === 0) this.swaps.add(effect, time);
       if (isSnapshot(effect)) continue;
+      if (effect.readsOtherKeys) this.#addReads(effect, time, 0);
       for (const name of namesOf(effect)) {
         const key = this.#keys.findName(name, true);
+        if (isNote(effect)) {
+          this.#addCondition(key, time);
+          continue;
+        }
         const flags = this.#flagsOf(effect.kind, continuesKey(effect), effect.bytes, 0);
         this.#addKey(key, effect.kind, flags, sumOf(effect), time, 0);
         if (effect.kind === EffectKind.Expiry) this.#keys.setExpiry(key, Number(effect.elements[0]), time);
@@ -160,16 +191,23 @@ export class KeyIndex {
     const time = { timestamp, epoch };
     this.last = newer(this.last, time);
     this.#keys.trim();
+    if (timestamp === PLACEHOLDER_TIMESTAMP) this.copiedAt = Math.max(this.copiedAt, this.last.timestamp);
     let isAtFront = true;
     while (effects.next()) {
       const { kind } = effects;
       isAtFront &&= kind === EffectKind.Exact;
+      if (effects.readsOtherKeys && kind !== EffectKind.Exact) this.#addReads(effects.current, time, position);
       if (!effects.hasKeys) {
         const database = effects.hasElements ? Number(effects.firstElement) : undefined;
         if (kind === EffectKind.Overwrite) this.flushes.add(database, time);
+        else if (effects.hasElements) this.swaps.add(effects.current, time);
         if (kind !== EffectKind.Exact) this.keyless.push(position);
       } else if (isAtFront && !effects.hasElements) this.#addExpired(effects, time, position);
-      else if (effects.hasElements && marksExpired(kind, effects.firstElement)) {
+      else if (isAtNote(effects)) {
+        effects.forEachKey((database, bytes, start, end) =>
+          this.#addCondition(this.#keys.find(database, bytes, start, end, true), time)
+        );
+      } else if (effects.hasElements && marksExpired(kind, effects.firstElement)) {
         this.#addRemoval(effects, time, position);
       } else if (kind !== EffectKind.Exact || !effects.hasElements) {
         const sum = mayNameSum(kind) ? effects.firstElement : "";
@@ -189,6 +227,16 @@ export class KeyIndex {
       }
     }
   };
+  #addCondition(key: number, time: Time): void {
+    this.#keys.setConditioned(key, time);
+    this.conditioned = newer(this.conditioned, time);
+  }
+  #addReads(effect: Effect, time: Time, position: number): void {
+    for (const { database, key } of this.#parts.keysOf(effect)) {
+      this.#keys.addMention(this.#keys.findName(nameOf(database, key), true), time, position, this.#log.oldest);
+    }
+    this.read = newer(this.read, time);
+  }
   /** The effect's command begins at `start`. */
   #flagsOf(kind: EffectKind, continues: boolean, bytes: Uint8Array, start: number): number {
     if (kind === EffectKind.Overwrite && this.#parts.parts?.isDeletion?.(bytes, start) === true) return Flag.Deletes;
@@ -200,8 +248,11 @@ export class KeyIndex {
     const isOwn = datacenterOf(id.epoch) === this.#datacenter;
     effects.forEachKey((database, bytes, start, end) => {
       const key = this.#keys.find(database, bytes, start, end, true);
-      if (effects.kind === EffectKind.Overwrite) this.#keys.expire(key, { id, time, isCertain: isOwn }, isOwn);
-      else this.#addKey(key, EffectKind.Other, Flag.None, "", time, position);
+      if (effects.kind !== EffectKind.Overwrite) {
+        return this.#addKey(key, EffectKind.Other, Flag.None, "", time, position);
+      }
+      this.#keys.expire(key, { id, time, isCertain: isOwn }, isOwn);
+      this.#keys.addMention(key, undefined, position, this.#log.oldest);
     });
   }
   /**
@@ -232,7 +283,9 @@ export class KeyIndex {
       }
       const key = this.#keys.find(database, bytes, start, end, true);
       this.#addKey(key, isLost ? EffectKind.Other : EffectKind.Exact, Flag.EndsExpiry, "", time, position);
-      if (!isLost) this.#keys.expire(key, { id: this.#log.headAt(position).id, time, isCertain: false }, true);
+      if (isLost) return;
+      this.#keys.expire(key, { id: this.#log.headAt(position).id, time, isCertain: false }, true);
+      this.#keys.addMention(key, undefined, position, this.#log.oldest);
     });
   }
   /** Indexes a change to a key. `position` is 0 if the change isn't in the log yet. */
@@ -270,8 +323,7 @@ export class KeyIndex {
     const log = this.#log;
     this.include(Infinity, sharedEnd(log, version));
     while (this.hasThird && this.#after > log.oldest) {
-      this.#unindexed ??= log.baseAt(this.#after, log.archiveBase, log.oldest).version;
-      if (this.#unindexed.every((id) => version.has(id))) return;
+      if (this.unindexed.every((id) => version.has(id))) return;
       this.include(Infinity, this.#after - 1, false);
     }
   }

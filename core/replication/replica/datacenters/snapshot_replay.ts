@@ -5,7 +5,7 @@
 import { continuesKey, type Effect, EffectKind, isExpired } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
-import { isNewer, type KeyChanges, NEVER, newer, timeOf } from "../../log/key_changes.ts";
+import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import { isAlone } from "../../log/merge.ts";
 import { byTime, effectsOn, PartHistory } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
@@ -22,7 +22,10 @@ const DELETIONS_SEARCHED = 16;
 export interface Snapshot extends SnapshotHead {
   readonly value: Effect;
 }
-type Codec = Pick<LogProtocol, "lateForm" | "parts">;
+interface Codec extends Pick<LogProtocol, "lateForm" | "parts"> {
+  /** True if the key's conditions from `time` on hold, both here and in the snapshot's value. */
+  holdsSince(time: Time): boolean;
+}
 
 /** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
 export function changesAfter(
@@ -47,6 +50,8 @@ export function changesAfter(
   const { positions } = changes;
   const others = entriesAt(positions.filter(isOther))?.sort(byTime);
   if (others === undefined || others.length === 0) return others && [];
+  const first = timeOf(others[0]!);
+  if (!isNewer(first, changes.conditioned) && !codec.holdsSince(first)) return undefined;
 
   // The sender merges the other changes with those in its value that are newer.
   const isNewerIncluded = (position: number) =>

@@ -2,8 +2,6 @@
  * Merges FLUSHALL, FLUSHDB and SWAPDB from another datacenter. These commands name no keys, so the per-key index in
  * recent_changes.ts can't order them. For example, a FLUSHDB that arrives late must not delete keys that were written
  * here after it, so those writes are applied again.
- *
- * An *effect* is a write in the deterministic form in which it is logged: a successful `SET k v NX` becomes `SET k v`.
  */
 import type { Effect } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
@@ -25,6 +23,28 @@ export class Flushes {
   of(database: number | undefined): Time {
     const times = this.#times;
     return times.size === 0 ? NEVER : newer(times.get(undefined) ?? NEVER, times.get(database) ?? NEVER);
+  }
+}
+
+/** When each database was last swapped. */
+export class Swaps {
+  newest = NEVER;
+  readonly #times = new Map<number, Time>();
+
+  clear(): void {
+    this.newest = NEVER;
+    this.#times.clear();
+  }
+  /** Ignores keyless effects that aren't swaps. */
+  add(effect: Effect, time: Time): void {
+    if (!isSwap(effect)) return;
+    this.newest = newer(this.newest, time);
+    for (const database of databasesOf(effect)) {
+      this.#times.set(database, newer(this.#times.get(database) ?? NEVER, time));
+    }
+  }
+  databasesSince(time: Time): ReadonlySet<number> {
+    return new Set(this.#times.keys().filter((database) => isNewer(this.#times.get(database)!, time)));
   }
 }
 

@@ -8,6 +8,7 @@
  *
  * Invariant: a key that exists here has its whole value, or a logged request for it (datacenters/conflicted_keys.ts).
  */
+import { isAtNote, isNote } from "../../../effects/conditions.ts";
 import {
   type ClientCommand,
   CommandKind,
@@ -48,7 +49,7 @@ export class EvictedKeys {
   /** The keys whose values an effect builds on. Removals and expiry times don't create a key. */
   #neededBy(effect: Effect): readonly KeyName[] {
     const { kind, database, keys, readsOtherKeys } = effect;
-    if (kind === EffectKind.Exact || isMessage(effect)) return [];
+    if (kind === EffectKind.Exact || isMessage(effect) || isNote(effect)) return [];
     if (readsOtherKeys) return this.#replica.node.protocol.keysOf(effect).filter(this.#mayLack);
     const creates = kind === EffectKind.Commutative || kind === EffectKind.Add || kind === EffectKind.Other;
     return creates ? keys.map((key) => ({ database, key })).filter(this.#mayLack) : [];
@@ -111,6 +112,7 @@ export class EvictedKeys {
   #mayLeaveParts(effects: EffectList): boolean {
     const { node: { eviction }, datastore } = this.#replica;
     for (effects.rewind(); effects.next();) {
+      if (isAtNote(effects)) continue;
       if (effects.kind === EffectKind.Exact) {
         if (effects.hasElements && datastore.deletesExpired) return true;
       } else if ((effects.kind !== EffectKind.Overwrite || effects.readsOtherKeys) && eviction!.mergesKeys) return true;

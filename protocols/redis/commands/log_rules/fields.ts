@@ -7,6 +7,8 @@
  *     HEXPIRE h 10 FIELDS 1 f       HMGET h f, HPEXPIRETIME h FIELDS 1 f      HSET h f 5, HPEXPIREAT h 1766000010000 FIELDS 1 f
  *     HGETDEL h FIELDS 1 f          the same                                  HDEL h f
  *     HINCRBY h f 1                 the same                                  HSET h f 6, HPEXPIREAT ...
+ *
+ * For a key that datacenters merge, a new expiry time leaves the field's value alone (effects/conditions.ts).
  */
 import { KeyList, type Request } from "../../../../core/pipeline/request.ts";
 import { findWord } from "../../wire/build_request.ts";
@@ -23,7 +25,7 @@ const MISSING = -2;
 /**
  * The arguments that are fields: `HINCRBY key field increment`, or others with `... FIELDS count field [field ...]`.
  */
-function fieldsOf(write: Request): KeyList {
+export function fieldsOf(write: Request): KeyList {
   const { argCount, command: { name } } = write;
   const fields = new KeyList();
   if (fieldIncrements.has(name)) {
@@ -58,34 +60,49 @@ export function writeFieldsQuery(write: Request, out: CommandWriter): void {
   writeList(write, fields, out);
 }
 
+/** A field after a write. */
+export interface FieldState {
+  /** The write's argument that names it. */
+  readonly arg: number;
+  /** Undefined if it doesn't exist. */
+  readonly value: Uint8Array | undefined;
+  /** In ms since 1970; Infinity if it doesn't expire, and negative if it doesn't exist. */
+  readonly expiresAt: number;
+}
+
 /**
  * `cursor` is directly before the two replies to the query. A field that has expired between them gets the time
  * `expiredAt`, if there is one: a server may not have removed it yet, so its hash can outlast a deletion in the log.
  */
-export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWriter, expiredAt = MISSING): void {
-  const fields = fieldsOf(write);
+export function readFields(write: Request, cursor: ReplyCursor, expiredAt = MISSING): FieldState[] {
+  const { args, count } = fieldsOf(write);
   const { isError } = cursor.next();
-  const values = fields.args;
-  const contents: (Uint8Array | undefined)[] = [];
-  while (!isError && contents.length < fields.count) contents.push(cursor.next().isNull ? undefined : cursor.value);
+  const values = Array.from({ length: isError ? 0 : count }, () => cursor.next().isNull ? undefined : cursor.value);
   const hasTimes = cursor.next().count > 0;
+  return values.map((value, i) => {
+    let time = hasTimes ? cursor.next().integer : -1;
+    if (value === undefined) time = MISSING;
+    else if (time === MISSING) time = expiredAt;
+    return { arg: args[i]!, value: time === MISSING ? undefined : value, expiresAt: time === -1 ? Infinity : time };
+  });
+}
+
+/** Writes the effects that give the fields their state. The arguments are those of `readFields`. */
+export function writeFields(write: Request, cursor: ReplyCursor, out: CommandWriter, expiredAt?: number): void {
+  const states = readFields(write, cursor, expiredAt);
+  const present = states.filter(({ value }) => value !== undefined);
   /** The fields with each expiry time. */
   const found = new Map<number, KeyList>();
-  const present: number[] = [];
-  for (let i = 0; i < contents.length; i++) {
-    let time = hasTimes ? cursor.next().integer : -1;
-    if (contents[i] === undefined) time = MISSING;
-    else if (time === MISSING) time = expiredAt;
-    if (time !== MISSING) present.push(i);
-    if (time === -1) continue;
-    if (!found.has(time)) found.set(time, new KeyList());
-    found.get(time)!.add(values[i]!);
+  for (const { arg, expiresAt } of states) {
+    if (expiresAt === Infinity) continue;
+    if (!found.has(expiresAt)) found.set(expiresAt, new KeyList());
+    found.get(expiresAt)!.add(arg);
   }
   if (present.length > 0) {
     out.beginWith("HSET", write, 1);
-    for (const i of present) {
-      out.copyArg(write, values[i]!);
-      out.bytes(contents[i]!);
+    for (const { arg, value } of present) {
+      out.copyArg(write, arg);
+      out.bytes(value!);
     }
   }
   for (const [time, fields] of found) {

@@ -166,7 +166,7 @@ Deno.test("ConflictedKeys.settleNow() skips the pause, and is true once nothing 
 Deno.test("ConflictedKeys.settleAll() settles every key, and requests a repair", async () => {
   const { replica, conflicts, tick } = setUp();
   replica.store.keys = ["a", "b"];
-  await conflicts.settleAll();
+  await conflicts.settleAll(Rank.Unknown);
   assertEquals([tick(500), replica.node.repairs.length], [["request a at 1", "request b at 1"], 1]);
 });
 

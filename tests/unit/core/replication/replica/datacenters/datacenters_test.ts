@@ -305,7 +305,7 @@ const conflicts: [name: string, local: string, received: string, logged: string]
   ["a request for a snapshot", "A1 SET k", "B1 ASK k", "VALUE k"],
   ["a key with a differing source", "A1 SADD s", "B1 SUNIONSTORE k s", "EXISTS k"],
   ["a key that expired early", "A1 EXPIRED k", "B1 PEXPIREAT k 9000", "EXISTS k"],
-  ["all keys after concurrent swaps", "A1 SWAPDB 0 1", "B1 SWAPDB 0 2", "EXISTS scanned"],
+  ["all keys after concurrent swaps", "A1 SWAPDB 0 1", "B1 SWAPDB 0 2", "VALUE scanned"],
 ];
 for (const [name, local, received, logged] of conflicts) {
   Deno.test(`Datacenters.tick() settles ${name}`, async () => {

@@ -11,6 +11,7 @@ import { Rank } from "../../../../../../core/replication/replica/datacenters/ran
 import type { Snapshot } from "../../../../../../core/replication/replica/datacenters/snapshot_replay.ts";
 import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
 import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
+import { noConditions } from "../../../../../support/no_conditions.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
 
@@ -42,6 +43,7 @@ function merge(
     wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
+    conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
     onExpiredEarly() {},
@@ -119,6 +121,7 @@ Deno.test("KeyIndex.advance() reports a key that has expired when another datace
     wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
+    conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
     onExpiredEarly: (name) => void expiredEarly.push(name),
@@ -151,6 +154,7 @@ Deno.test("RecentChanges.changesAfter() refuses a value that lacks a dropped ent
     wall: () => 0,
     expiredPart: () => undefined,
     lateForm: (effect) => effect,
+    conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
     onExpiredEarly() {},
@@ -178,6 +182,7 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
   store.deletesExpired = isServer;
   const changes = new RecentChanges(log, replicaSet, {
     ...node.protocol,
+    conditions: noConditions,
     deleteCommand: node.keys.deleteCommand,
     now: () => node.now,
     receivedFrom: () => vectorOf(seen),
