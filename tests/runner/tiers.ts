@@ -47,7 +47,7 @@ export const CORE: readonly string[] = [
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
   `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys oracle_mistakes
-  homes/bugs liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
+  eviction/regions homes/bugs liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
 );
 
 export function tierOf(file: string): Tier {
