@@ -72,7 +72,7 @@ import { pass } from "./spanning/spanning_request.ts";
 import { untilReady } from "./spanning/until_ready.ts";
 import { beginSnapshots, locksAllKeys, runOnAllKeys, untilLockable } from "./spanning/whole_keyspace.ts";
 import { type Relay, relayToAll } from "./subscriber_answers.ts";
-import { TransactionReply } from "./transaction_reply.ts";
+import { countsApart, TransactionReply } from "./transaction_reply.ts";
 import { TryParts, TryQueue } from "./spanning/try_queue.ts";
 import { waitForSync } from "./sync_wait.ts";
 import { UnloggedMessages } from "./unlogged_messages.ts";
@@ -540,7 +540,7 @@ export class Coordinator implements RequestSink {
     const whole = transaction.request;
     whole.copyOrigin(request);
     replies.order.beginWrite();
-    replies.order.isExclusive = transaction.hasOwnReplies;
+    replies.order.isExclusive = transaction.hasOwnReplies && !countsApart(transaction, node);
     whole.isRecorded = replies.order.records(whole.command.access === Access.Write);
     const number = replies.push(request.quiet, transaction.text);
     const sink = new TransactionReply(transaction, protocol, client, node, number, this.#relay);

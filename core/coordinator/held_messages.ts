@@ -25,9 +25,9 @@ export class HeldMessages {
     this.#cluster = cluster;
   }
 
-  /** Returns false if the borrowed message has no write to wait for. */
-  take(borrowed: Request, { replies, replies: { order } }: Client): boolean {
-    if (!order.hasWrite || borrowed.scope !== Scope.Ring) return false;
+  /** Returns false if the borrowed message has no write to wait for, or only joins a transaction. */
+  take(borrowed: Request, { replies, replies: { order }, session }: Client): boolean {
+    if (!order.hasWrite || session.localOnly || borrowed.scope !== Scope.Ring) return false;
     order.beginMessage();
     const [message, number] = [borrowed.copy(), replies.push(borrowed.quiet)];
     order.hold(number, message.end, () => this.#publish(message, replies, number));

@@ -29,11 +29,6 @@ function isPlainRead({ command: { access, routing, scripts, byPrimary }, isRecor
     !isRecorded;
 }
 
-/** Usually, a message is held instead (held_messages.ts). Inside a transaction it waits, so that the EXEC follows. */
-function waitsToPublish({ start, end }: Request, { replies: { order }, session }: OrderedClient): boolean {
-  return session.localOnly ? order.hasWrite || order.hasMessage : order.hasWrite && !order.canHold(end - start);
-}
-
 /** Learns which keys the pipelines of clients combine. */
 export interface PipelineSampler {
   /** Called with each write, borrowed. `order` is that of its client. */
@@ -70,11 +65,11 @@ export class RequestOrder {
     // This queue sends all its requests to one datacenter.
     if (order.tries !== undefined && this.#routeOf(request, client) !== order.current) return true;
     if (order.isExclusive && order.hasRequest) return order.tries?.accepts(request) !== true;
-    if (command.publishesTo !== undefined) return waitsToPublish(request, client);
-    // The client's own subscriptions must stay as they are until its messages are sent.
-    if (order.hasHeld && command.routing === Routing.Local) {
-      if (command.subscribes || this.#node.pubsub?.isSubscriber(client)) return true;
-    }
+    if (command.publishesTo !== undefined) return this.#waitsToPublish(request, client);
+    if (order.hasQueuedMessage && order.hasWrite && this.#waitsToExecute(request, client, cluster)) return true;
+    // The client's own subscriptions must stay as they are until its messages are sent, also those of writes.
+    if (command.subscribes && order.hasWrite) return true;
+    if (order.hasHeld && command.routing === Routing.Local && this.#node.pubsub?.isSubscriber(client)) return true;
     if (order.hasDeferred) {
       if (!canDefer(request) || this.#routeOf(request, client).deferred?.accepts(request) === false) return true;
     }
@@ -91,11 +86,11 @@ export class RequestOrder {
       : command.routing !== Routing.Owner;
     if (
       (mayRunAtCoordinator || (command.namesDatabases && command.routing === Routing.Owner)) &&
-      this.#planner.runsAtCoordinator(request, cluster)
+      order.hasRequest && this.#planner.runsAtCoordinator(request, cluster)
     ) return true;
     if (order.hasMessage && command.access === Access.Write && this.#waitsForMessage(request, order)) return true;
-    if (command.scripts === "run" && order.hasWrite && this.#mayPassWrite(request, client, cluster)) {
-      if (this.#protocol.pubsub!.mayPublish(request)) return true;
+    if (command.scripts === "run" && order.hasWrite && (!session.localOnly || !this.#ordersDatacenters)) {
+      if (this.#mayPassWrite(request, client, cluster) && this.#isPublishingScript(request)) return true;
     }
     // Commands inside a transaction needn't wait: EXEC runs them, after all earlier requests.
     if (command.spans !== undefined && !session.localOnly) {
@@ -114,11 +109,27 @@ export class RequestOrder {
     const route = homes.routeOf(request, client);
     return order.routeTo(typeof route === "string" ? route : undefined);
   }
-  /** Only writes to the same owner stay in order. A transaction's home isn't known before its end. */
-  #mayPassWrite(script: Request, client: OrderedClient, { partitioned }: ClusterView): boolean {
-    if (partitioned) return true;
-    if (this.#node.homes?.() === undefined) return false;
-    return client.session.localOnly || client.replies.order.writesBesides(this.#routeOf(script, client).name);
+  get #ordersDatacenters(): boolean {
+    return this.#node.pubsub?.intake?.ordersDatacenters === true;
+  }
+  /** Usually, a message is held instead (held_messages.ts). Inside a transaction, it or the EXEC waits. */
+  #waitsToPublish({ start, end }: Request, { replies: { order }, session }: OrderedClient): boolean {
+    if (!session.localOnly) return order.hasWrite && !order.canHold(end - start);
+    return (order.hasWrite || order.hasMessage) && !this.#ordersDatacenters;
+  }
+  /** Only at its end is it known where a transaction runs. Its messages run there too, if it writes. */
+  #waitsToExecute(request: Request, client: OrderedClient, cluster: ClusterView): boolean {
+    const executed = this.#executedBy(request, client);
+    if (executed === undefined) return false;
+    return executed.command.access !== Access.Write || client.replies.order.hasHeld ||
+      this.#mayPassWrite(request, client, cluster);
+  }
+  #executedBy(request: Request, { session }: Pick<Client, "session">): Request | undefined {
+    return session.localOnly ? this.#protocol.transactions?.executedBy(request, session) : undefined;
+  }
+  /** Only writes to the same owner in the same datacenter stay in order. */
+  #mayPassWrite(write: Request, client: OrderedClient, { partitioned }: ClusterView): boolean {
+    return partitioned || client.replies.order.writesBesides(this.#routeOf(write, client).name);
   }
   /** The rules of `atomic_commands`. */
   #waitsForAtomicity(request: Request, client: OrderedClient, cluster: ClusterView): boolean {
@@ -126,7 +137,9 @@ export class RequestOrder {
     const { routing, access } = request.command;
     if (routing === Routing.Split && request.argCount > 2 && this.#planner.isAtomic(request, session)) {
       this.#planner.plan(request, session, cluster, this.#plan);
-      if (this.#plan.action === Action.Lock) return order.hasRequest;
+      if (this.#plan.action === Action.Lock) {
+        return order.hasRequest || order.hasMessage && this.#waitsForMessage(request, order);
+      }
       if (this.#plan.action === Action.Validate) return order.repeatsRead;
     }
     if (access === Access.Write && this.#planner.isAtomic(request, session)) {
@@ -143,10 +156,9 @@ export class RequestOrder {
   }
   /** With several datacenters, a message can take long, so the write only waits until it is sent (`#precede`). */
   #waitsForMessage(write: Request, order: PendingOrder): boolean {
-    const { pubsub } = this.#node;
     const publishes = this.#isPublishingScript(write);
-    if (!publishes && pubsub?.hasKeyspaceEvents !== true) return false;
-    if (pubsub?.intake?.ordersDatacenters !== true) return true;
+    if (!publishes && this.#node.pubsub?.hasKeyspaceEvents !== true) return false;
+    if (!this.#ordersDatacenters) return true;
     // A keyspace event isn't worth a wait for another datacenter.
     return order.hasHeld && (publishes || !order.writesBesides(undefined));
   }
@@ -154,15 +166,18 @@ export class RequestOrder {
     return request.command.scripts === "run" && this.#protocol.pubsub!.mayPublish(request);
   }
   /** Names the dependencies of the messages that a request may put into a log. */
-  #precede(request: Request, { replies: { order }, session }: Pick<Client, "replies" | "session">): void {
-    const { command } = request;
+  #precede(request: Request, client: Pick<Client, "replies" | "session">): void {
+    const { replies: { order }, session } = client;
     const { pubsub } = this.#node;
-    const raisesEvents = command.access === Access.Write && order.hasMessage && pubsub?.hasKeyspaceEvents === true;
-    const isQueuedMessage = session.localOnly && command.publishesTo !== undefined;
-    if (!raisesEvents && !isQueuedMessage && command.scripts !== "run") return;
-    if (pubsub?.intake?.ordersDatacenters !== true) return;
-    const hasOwnMessages = isQueuedMessage || this.#isPublishingScript(request);
-    if (hasOwnMessages || raisesEvents) pubsub.intake.precedeWrite(hasOwnMessages);
+    const { access, scripts, publishesTo } = request.command;
+    const raisesEvents = access === Access.Write && order.hasMessage && pubsub?.hasKeyspaceEvents === true;
+    if (!raisesEvents && !order.hasQueuedMessage && (scripts ?? publishesTo) === undefined) return;
+    if (!this.#ordersDatacenters) return;
+    const publishes = this.#isPublishingScript(request);
+    const isQueued = session.localOnly && this.#executedBy(request, client) === undefined;
+    const hasOwnMessages = !isQueued && (publishes || (session.localOnly && order.hasQueuedMessage));
+    order.hasQueuedMessage = isQueued && (order.hasQueuedMessage || publishes || publishesTo !== undefined);
+    if (hasOwnMessages || raisesEvents) pubsub!.intake!.precedeWrite(hasOwnMessages);
   }
   #usesKeyOfRead(request: Request, order: PendingOrder): boolean {
     if (mayUseAnyKey(request)) return true;

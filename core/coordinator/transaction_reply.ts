@@ -6,6 +6,11 @@ import type { Client } from "../frontend/request_sink.ts";
 import { UNKNOWN_DATABASE } from "../pipeline/session.ts";
 import { type Relay, SubscriberAnswers } from "./subscriber_answers.ts";
 
+/** True if the client's later requests needn't wait while the receivers are counted, which may be far away. */
+export function countsApart(transaction: Transaction, { pubsub }: NodeView): boolean {
+  return transaction.onlyCounts && pubsub.intake?.ordersDatacenters === true;
+}
+
 /** Turns the datastore's reply to a transaction into the client's reply. */
 export class TransactionReply implements ReplySink, TransactionObserver {
   receivers: readonly number[] = [];
@@ -60,6 +65,7 @@ export class TransactionReply implements ReplySink, TransactionObserver {
   onReply(_: number, reply: Reply): boolean {
     if (this.#counting === undefined) return this.finish(reply);
     const kept = Reply.of(reply.copyBytes(), reply.kind);
+    if (countsApart(this.#transaction, this.#node)) this.#client.replies.onWritten(this.#number);
     this.#counting.then(() => this.finish(kept));
     return true;
   }

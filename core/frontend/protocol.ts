@@ -127,6 +127,8 @@ export interface Transaction {
   readonly isLocal: boolean;
   /** True if the node writes a part of the reply. It does that at the end, with the connection's state at that time. */
   readonly hasOwnReplies: boolean;
+  /** True if that part is only the replies to `messages`, which don't depend on the state. */
+  readonly onlyCounts: boolean;
   /** The messages that `request` carries, without their payloads. */
   readonly messages: readonly Request[];
   /** What the slow log shows. */

@@ -141,9 +141,9 @@ export class ReplyQueue implements RetryingSink {
     return this.ring.count;
   }
 
-  /** True while a request before the newest one is in the queue. */
+  /** True while a request before the newest one is in the queue, unless only messages lack their replies. */
   get hasEarlier(): boolean {
-    return this.ring.count - this.unrequested > 1;
+    return this.ring.count - this.unrequested > 1 && !this.order.followsOnlyMessages;
   }
   /** Settles when `hasEarlier` has become false, unless the client disconnects. */
   untilOnlyNewest(): Promise<void> {
@@ -276,6 +276,11 @@ export class ReplyQueue implements RetryingSink {
     return true;
   }
 
+  /** The write with this number is done, but its reply has to count the receivers of its messages. */
+  onWritten(number: number): void {
+    if (this.order.onWritten(number) && this.#wantsProgress) this.#reportSpace();
+    this.#checkEarlier();
+  }
   onReply(number: number, reply: Reply): boolean {
     if (this.#reviews?.has(number)) return this.#awaitReview(number, reply);
     if (this.order.hasMarks && this.order.onAnswered(number) && this.#wantsProgress) this.#reportSpace();
@@ -285,6 +290,7 @@ export class ReplyQueue implements RetryingSink {
     if (this.#quietCount > 0) reply = this.#applyQuiet(number, reply);
     if (number !== this.ring.head) {
       this.#keep(index, reply, reply.end);
+      this.#checkEarlier();
       return true;
     }
     if (reply.end > reply.start) this.emit(reply);
@@ -397,11 +403,13 @@ export class ReplyQueue implements RetryingSink {
     }
     if (this.messageBytes > 0 && this.#onlyBlocked) this.#emitMessages();
     this.out.scheduleFlush();
-    if (this.#onOnlyNewest !== undefined && !this.hasEarlier) {
-      this.#onOnlyNewest();
-      this.#onOnlyNewest = undefined;
-    }
+    this.#checkEarlier();
     if (this.ring.count <= this.#wantedCount) this.#reportSpace();
+  }
+  #checkEarlier(): void {
+    if (this.#onOnlyNewest === undefined || this.hasEarlier) return;
+    this.#onOnlyNewest();
+    this.#onOnlyNewest = undefined;
   }
   #reportSpace(): void {
     this.#wantedCount = -1;

@@ -92,6 +92,8 @@ export class PendingOrder {
   current: RouteOrder = new RouteOrder(undefined, 0);
   /** The other datacenter to which the last write went (coordinator/home_routes.ts). */
   writeRoute: string | undefined = undefined;
+  /** True if the transaction that is being queued may publish. */
+  hasQueuedMessage = false;
   /** False until the order of the client's requests has mattered. Until then, `add` and `onAnswered` aren't called. */
   hasMarks = false;
   /** The other datacenter in which the last request for keys uses merged keys (coordinator/home_copies.ts). */
@@ -187,6 +189,13 @@ export class PendingOrder {
     route.deferred?.onAnswered(number);
     return route.count === 0;
   }
+  /** Like `onAnswered`, for a write whose reply only waits for the receivers of its messages. */
+  onWritten(number: number): boolean {
+    const isLast = this.onAnswered(number);
+    this.#marks[number & this.#ring.mask] = Mark.Message;
+    this.#messageCount++;
+    return isLast;
+  }
   grow(capacity: number): void {
     this.#marks = this.#ring.moved(this.#marks, new Uint32Array(capacity));
   }
@@ -233,6 +242,10 @@ export class PendingOrder {
   /** True if anything but a message is unanswered. */
   get hasRequest(): boolean {
     return (this.hasMarks ? this.#requestCount : this.#ring.count) > 0;
+  }
+  /** True if all that is unanswered besides one request are messages. */
+  get followsOnlyMessages(): boolean {
+    return this.#messageCount > 0 && this.#requestCount <= 1;
   }
   get hasWrite(): boolean {
     return this.#writeCount > 0;

@@ -11,6 +11,7 @@ const WORK = [
   "SET far:a% 1;SET item% 1;SET other% 1;GET local",
   "GET far:a%;GET local;SET local 1",
   "PUBLISH news 1;MSET item% 1 other% 1 third% 1",
+  "MULTI;SET item% 1;SET other% 1;PUBLISH news 1;EXEC;GET local",
 ];
 
 for (const nodes of [{ eu: 3, us: 1 }, { eu: 4, us: 1 }]) {
@@ -32,7 +33,7 @@ for (const nodes of [{ eu: 3, us: 1 }, { eu: 4, us: 1 }]) {
         await client.send(commandsOf(i));
       }
       const [texts, trips] = await world.timed(async () => (await replies).map(textOf));
-      assertEquals(texts.filter((text) => !["OK", "1", "null"].includes(text)), []);
+      assertEquals(texts.filter((text) => !/^(OK|QUEUED|1|null|\[.*1\])$/.test(text)), []);
       // A message after a distant write takes two round trips. With shards, distant writes wait for each other.
       const tripsMax = work.startsWith("SET far") ? (nodes.eu > 3 ? 8 : 2.5) : 1.5;
       if (trips > tripsMax) slow.push(`${work}: ${trips} round trips`);
@@ -50,6 +51,18 @@ for (const nodes of [{ eu: 3, us: 1 }, { eu: 4, us: 1 }]) {
     assertEquals((await pipeline).map(textOf), lines.map((line) => line.startsWith("SET") ? "OK" : "1"));
   });
 }
+
+testInRegions("transactions that publish at a distant home stay pipelined", {}, async (world) => {
+  const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
+  await world.mustHome(eu, "all", "us");
+  using subscriber = (await eu.connect())!;
+  await subscriber.call("SUBSCRIBE", "news");
+  const numbers = Array.from({ length: COUNT }, (_, i) => `${i}`);
+  const lines = numbers.flatMap((i) => ["MULTI", "INCR count", `PUBLISH news ${i}`, "EXEC"]);
+  const [, trips] = await world.timed(() => callAll(eu, ...lines));
+  assertEquals((await subscriber.receive(COUNT) as string[][]).map((message) => message[2]), numbers);
+  assertEquals([await call(us, "GET count"), trips < 3], [`${COUNT}`, true], `${trips} round trips`);
+});
 
 testInRegions("a held message is published as if in its turn", { nodes: { eu: 1, us: 1 } }, async (world) => {
   const [eu] = world.machines;

@@ -87,6 +87,9 @@ export class QueuedTransaction implements Transaction {
   get hasOwnReplies(): boolean {
     return this.#forNode !== undefined || this.refused.size + this.messages.length > 0;
   }
+  get onlyCounts(): boolean {
+    return this.#forNode === undefined && this.refused.size + this.selected.size === 0 && this.messages.length > 0;
+  }
   get text(): Request {
     return this.#forDatastore.text;
   }

@@ -130,27 +130,43 @@ class MessagesWorld extends Regions<Kind> {
 
   async #publish(machine: Machine): Promise<void> {
     const region = machine.flags.datacenter!;
-    const prefixOf = () => this.pick(["any", "any", ...this.#regions]);
     while (!this.#isOver) {
       await this.sleep(100);
       using client = await machine.connect();
       using neighbor = await this.pick(this.in(region)).connect();
       for (let isFailed = client === undefined || neighbor === undefined; !isFailed && !this.#isOver;) {
-        const [form, prefix] = [this.pick(Object.keys(forms) as Form[]), prefixOf()];
-        const key = `${prefix}:${form === "an event" ? "event" : "key"}${this.#messages.size}`;
-        const isLocal = prefix === region || (prefix === "any" && (this.plan.merges || region === "eu"));
-        const number = form !== "an event" || isLocal ? this.#messages.size : undefined;
-        const message = { form, publisher: client!, number, isAcknowledged: false };
-        this.#messages.set(key, message);
-        for (const [i, step] of forms[form](key, `${prefixOf()}:other${this.random.below(8)}`).entries()) {
-          const replies = await (form === "two nodes" && i === 0 ? neighbor : client)!.pipeline(step);
+        const first = this.pick(Object.keys(forms) as Form[]);
+        // Forms of one step can share a pipeline.
+        const others = forms[first]("", "").length > 1 ? [] : Array.from(
+          { length: this.random.below(3) },
+          () =>
+            this.pick(["a pipeline", "a script", "a later script", "a transaction", "a later transaction"] as const),
+        );
+        const sent = [first, ...others].map((form) => this.#begin(form, client!, region));
+        const steps = sent.length > 1 ? [sent.flatMap(({ steps }) => steps[0]!)] : sent[0]!.steps;
+        for (const [i, step] of steps.entries()) {
+          const replies = await (first === "two nodes" && i === 0 ? neighbor : client)!.pipeline(step);
           isFailed = replies.length < step.length || replies.flat().some(isFailure);
           if (isFailed) break;
         }
-        message.isAcknowledged = !isFailed;
+        for (const { message } of sent) message.isAcknowledged = !isFailed;
         if (this.chance(0.5)) await this.sleep(this.random.below(40));
       }
     }
+  }
+  #begin(form: Form, publisher: Client, region: string): { message: Message; steps: Command[][] } {
+    const prefixOf = () => this.pick(["any", "any", ...this.#regions]);
+    const [prefix, { size }] = [prefixOf(), this.#messages];
+    const key = `${prefix}:${form === "an event" ? "event" : "key"}${size}`;
+    const isLocal = prefix === region || (prefix === "any" && (this.plan.merges || region === "eu"));
+    const message = {
+      form,
+      publisher,
+      number: form !== "an event" || isLocal ? size : undefined,
+      isAcknowledged: false,
+    };
+    this.#messages.set(key, message);
+    return { message, steps: forms[form](key, `${prefixOf()}:other${this.random.below(8)}`) };
   }
 
   async #subscribe(machine: Machine): Promise<void> {
