@@ -34,6 +34,11 @@ export interface MessageIntake {
    * `hasOwnMessages`, and not just keyspace events, they also follow this node's writes, and that holds at any home.
    */
   precedeWrite(hasOwnMessages: boolean): void;
+  /**
+   * For messages that are about to be logged, although some of their writes come later. Other datacenters hold them until
+   * they have the writes for which this node has replies when it calls the result.
+   */
+  holdAbroad(messages: readonly Request[]): () => void;
   /** True if the messages of a transaction should be executed with its writes, and so take their order. */
   readonly ordersWrites: boolean;
 }

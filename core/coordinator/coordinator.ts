@@ -198,6 +198,7 @@ export class Coordinator implements RequestSink {
       // This sends this node's tracking clients one invalidation, instead of one per cached key.
       onFlush: () => parts.node.tracking.emptied(),
       logsMessages: () => parts.node.pubsub.intake?.ordersWrites === true,
+      holdAbroad: (messages) => parts.node.pubsub.intake!.holdAbroad(messages),
       publish: (message) => {
         parts.node.pubsub.publish(message);
         return relayToAll(message, this.#relay);

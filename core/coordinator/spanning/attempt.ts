@@ -275,7 +275,16 @@ export class Attempt {
     this.#stopTime();
     await all(others.map((range) => prepare(range)));
     checkWriters();
-    const failure = decider === undefined ? undefined : await this.#commit(decider, prepared, commands, replies);
+    // Other datacenters get no locks, so they would have the messages before the prepared shards' writes. At a distant
+    // home, the locks suffice, because the reads go there too.
+    const isHeld = areLogged && prepared.length > 0 && this.#parts.router.home === undefined;
+    const release = isHeld ? this.#parts.holdAbroad?.(messages) : undefined;
+    let failure;
+    try {
+      if (decider !== undefined) failure = await this.#commit(decider, prepared, commands, replies);
+    } finally {
+      release?.();
+    }
     if (failure !== undefined) return failure;
     if (!needsNoReplies && !prepared.every((range) => replies.has(range))) return unanswered;
     if (messages.length > 0 && !areLogged) await Promise.all(messages.map(this.#parts.publish));

@@ -86,8 +86,8 @@ export class Outbox implements MessageRoute {
   #lost: { readonly number: number; readonly at: number } | undefined;
   readonly #publishers = new Deque<Publisher>();
   #dependenciesVersion = 0;
-  /** The numbers of the barriers that wait for a round of `WriteCauses`. They and all later records stay unsent. */
-  readonly #unfilled = new Deque<number>();
+  /** The numbers of the barriers whose writes aren't known yet, in order. They and all later records stay unsent. */
+  readonly #unfilled = new Set<number>();
   #round = 0;
   #writesVersion = 0;
   /** The peer itself, or a relay. */
@@ -187,15 +187,30 @@ export class Outbox implements MessageRoute {
     const { causes, dependencies: all } = this.#node;
     if (this.#round === causes.round) return;
     this.#round = causes.round;
+    const fill = this.#pushUnfilled();
+    causes.afterRound(() => {
+      fill(this.#writesVersion);
+      this.#writesVersion = all.version;
+    });
+  }
+  /** Makes all later messages for the peer, from any source, follow the writes that are known when the result is called. */
+  reserveBarrier(): () => void {
+    const fill = this.#pushUnfilled();
+    this.process ??= this.#node.cluster.lastProcessOf(this.#peer);
+    this.#addDependency(this.#end);
+    return () => fill(0);
+  }
+  /** The result gives the barrier the writes after a version of the dependencies. */
+  #pushUnfilled(): (version: number) => void {
     const barrier: RecordOf<"barrier"> = { type: "barrier", dependencies: [] };
     this.push(barrier);
-    this.#unfilled.push(this.#end);
-    causes.afterRound(() => {
-      barrier.dependencies = all.since(this.#writesVersion).filter(isWrite);
-      this.#writesVersion = all.version;
-      this.#unfilled.shift();
+    const number = this.#end;
+    this.#unfilled.add(number);
+    return (version) => {
+      barrier.dependencies = this.#node.dependencies.since(version).filter(isWrite);
+      this.#unfilled.delete(number);
       this.#schedule();
-    });
+    };
   }
   push(record: DeliveryRecord): void {
     if (this.isIdle) this.#node.wake();
@@ -221,7 +236,7 @@ export class Outbox implements MessageRoute {
     const now = this.#node.clock.now();
     const after = this.#sent;
     const records: DeliveryRecord[] = [];
-    const end = (this.#unfilled.at(0) ?? this.#end + 1) - 1;
+    const end = (this.#unfilled.values().next().value ?? this.#end + 1) - 1;
     while (this.#sent < end && this.#bytesInFlight < WINDOW_SHARE * this.#node.bytesMax) {
       const { record, bytes, at } = this.#queue.at(this.#sent++ - this.#base)!;
       if (record.type === "message") record.ageMs = Math.floor(now - at);

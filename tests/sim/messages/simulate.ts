@@ -13,7 +13,7 @@ import { captureConsole } from "../operator/simulate.ts";
 
 export const invariants = {
   "overtaken": "a subscriber finds the write that a message follows",
-  "out-of-order": "a publisher's messages arrive once, and in their order",
+  "out-of-order": "a publisher's messages arrive once, and the acknowledged ones in their order",
   "missing": "a connected subscriber gets every acknowledged message",
   "disconnected": "no subscriber is disconnected unless a node has crashed",
 } as const;
@@ -35,6 +35,10 @@ const forms = {
   "a transaction": (key) => [[["MULTI"], ["SET", key, "1"], ["PUBLISH", "news", key], ["EXEC"]]],
   "a later transaction": (key, other) => [
     [["SET", key, "1"], ["MULTI"], ["INCR", other], ["PUBLISH", "news", key], ["EXEC"]],
+  ],
+  // With shards, the message is in the entry of only one of the keys.
+  "a transaction of two keys": (key) => [
+    [["MULTI"], ["SET", `${key}:other`, "1"], ["SET", key, "1"], ["PUBLISH", "news", key], ["EXEC"]],
   ],
   "an event": (key) => [[["APPEND", key, "1"]]],
 } satisfies Record<string, (key: string, other: string) => Command[][]>;
@@ -71,6 +75,8 @@ class MessagesWorld extends Regions<Kind> {
   readonly #messages = new Map<string, Message>();
   /** What each connected subscriber has received. */
   readonly #received = new Map<Machine, Set<string>>();
+  /** The messages that have arrived after a later one. A request that has failed may still run. */
+  readonly #late = new Map<Message, string>();
   readonly #reads: Promise<void>[] = [];
   /** What each link between two regions adds to its delay. */
   readonly #lags = new Map<string, number>();
@@ -104,6 +110,7 @@ class MessagesWorld extends Regions<Kind> {
       this.report("missing", this.#findMissing()!);
     }
     await Promise.all(this.#reads);
+    for (const [{ isAcknowledged }, text] of this.#late) if (isAcknowledged) this.report("out-of-order", text);
     if (this.#reads.length < 100) throw new Error(`only ${this.#reads.length} messages have arrived`);
   }
 
@@ -190,7 +197,7 @@ class MessagesWorld extends Regions<Kind> {
       const before = last.get(message.publisher);
       last.set(message.publisher, key);
       if (before !== undefined && this.#messages.get(before)!.number! > message.number) {
-        this.report("out-of-order", `${machine} got ${describe(before)} before ${describe(key)}`);
+        this.#late.set(message, `${machine} got ${describe(before)} before ${describe(key)}`);
       }
     }
     this.#received.delete(machine);
@@ -198,7 +205,8 @@ class MessagesWorld extends Regions<Kind> {
   }
   /** A quorum read goes through any node of the region. One at `dc_one` needs the subscriber's, and no failure. */
   async #read(machine: Machine, key: string, message: Message): Promise<void> {
-    const isLocal = this.plan.faults.length === 1 && message.form !== "two nodes" && this.chance(0.5);
+    const needsQuorum = message.form === "two nodes" || message.form === "a transaction of two keys";
+    const isLocal = this.plan.faults.length === 1 && !needsQuorum && this.chance(0.5);
     using client = await (isLocal ? machine : this.pick(this.in(machine.flags.datacenter!))).connect();
     const level: Command[] = isLocal ? [["DYNO_CONFIG:CONN_CONSISTENCY", "dc_one"]] : [];
     const reply: Reply | undefined = (await client?.pipeline([...level, ["GET", key]]))?.[level.length];
