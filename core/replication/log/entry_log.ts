@@ -478,18 +478,21 @@ export class EntryLog {
     version.addAll(this.version.complete);
     return { version: version.ids, timestamp };
   }
-  /** Calls `visit` with the effects of each entry in `(after, end]`. The list is borrowed. */
+  /**
+   * Calls `visit` with the effects of each entry in `(after, end]`. The list is borrowed. `firstAt` is the position in
+   * the entry's ID.
+   */
   forEachEffects(
     after: number,
     end: number,
-    visit: (effects: EffectList, timestamp: number, epoch: number, position: number) => void,
+    visit: (effects: EffectList, timestamp: number, epoch: number, position: number, firstAt: number) => void,
   ): void {
     const effects = new EffectList();
     this.#forEach(after, end, (bytes, offset, position) => {
       effects.borrow(bytes);
       addEffects(bytes, offset, effects);
       effects.rewind();
-      visit(effects, timestampOf(bytes, offset), epochOf(bytes, offset), position);
+      visit(effects, timestampOf(bytes, offset), epochOf(bytes, offset), position, positionOf(bytes, offset));
     });
   }
   /** Calls `visit` for each entry in `(after, end]`. */

@@ -80,6 +80,8 @@ export class KeyIndex {
   readonly #datacenter: number;
   readonly #parts: KeyIndexParts;
   #keys = new ChangeChains();
+  /** By epoch, the position in an entry's ID after which its indexed entries only settle keys. */
+  readonly #lastChanges = new Map<number, number>();
   /** The index covers the entries in `(#after, #end]`. */
   #after = 0;
   #end = 0;
@@ -104,6 +106,7 @@ export class KeyIndex {
     this.#keys = new ChangeChains();
     this.flushes.clear();
     this.swaps.clear();
+    this.#lastChanges.clear();
     this.busy.clear();
     this.keyless = [];
     this.#unindexed = undefined;
@@ -152,6 +155,15 @@ export class KeyIndex {
     if (this.#after <= log.oldest) return log.archiveBase.version;
     return this.#unindexed ??= log.baseAt(this.#after, log.archiveBase, log.oldest).version;
   }
+  /**
+   * True if the log may have dropped a change that isn't in `version`. Snapshots don't count. Otherwise those that cross
+   * could push each other out of a small log, and none would ever be adopted.
+   */
+  hasDroppedOthers(version: VersionVector): boolean {
+    return this.#log.archiveBase.version.some(({ epoch, position }) =>
+      !version.has({ epoch, position: Math.min(position, this.#lastChanges.get(epoch) ?? position) })
+    );
+  }
   /** True if the index has all entries from `timestamp` on. */
   reaches(timestamp: number): boolean {
     return this.#after === 0 || this.#since <= timestamp;
@@ -187,14 +199,22 @@ export class KeyIndex {
       }
     }
   }
-  readonly #addLogged = (effects: EffectList, timestamp: number, epoch: number, position: number): void => {
+  readonly #addLogged = (
+    effects: EffectList,
+    timestamp: number,
+    epoch: number,
+    position: number,
+    firstAt: number,
+  ): void => {
     const time = { timestamp, epoch };
     this.last = newer(this.last, time);
     this.#keys.trim();
     if (timestamp === PLACEHOLDER_TIMESTAMP) this.copiedAt = Math.max(this.copiedAt, this.last.timestamp);
     let isAtFront = true;
+    let mayChange = timestamp === PLACEHOLDER_TIMESTAMP;
     while (effects.next()) {
       const { kind } = effects;
+      mayChange ||= kind !== EffectKind.Exact || !effects.hasElements;
       isAtFront &&= kind === EffectKind.Exact;
       if (effects.readsOtherKeys && kind !== EffectKind.Exact) this.#addReads(effects.current, time, position);
       if (!effects.hasKeys) {
@@ -226,6 +246,7 @@ export class KeyIndex {
         });
       }
     }
+    if (mayChange || !this.#lastChanges.has(epoch)) this.#lastChanges.set(epoch, firstAt);
   };
   #addCondition(key: number, time: Time): void {
     this.#keys.setConditioned(key, time);

@@ -36,9 +36,8 @@ export function changesAfter(
   orders: AppendOrders,
   codec: Codec,
 ): readonly Effect[] | undefined {
-  // `version` is missing entries that this log has dropped, possibly from a third datacenter.
-  if (!log.archiveBase.version.every((id) => version.has(id))) return undefined;
   index.includeOthers(version);
+  if (index.hasDroppedOthers(version)) return undefined;
   const isOther = (position: number) => position > log.oldest && !version.has(log.headAt(position).id);
   if (index.keyless.some(isOther)) return undefined;
   const changes = index.get(name);

@@ -583,6 +583,14 @@ for (const [name, logged, version, operations, takesChanges] of replays) {
   });
 }
 
+Deno.test("RecentChanges.changesAfter() accepts a value that lacks only dropped snapshots", () => {
+  const { replica, changes } = setUp(["A1 RPUSH k a", "A1 SNAPSHOT j A1:1 #Infinity", "A1 SNAPSHOT i A1:2 #Infinity"]);
+  changes.index.advance();
+  replica.log.drop(2);
+  assertEquals(changes.changesAfter("0:k", headOf(vectorOf("A1:1"))), []);
+  assertEquals(changes.changesAfter("0:k", headOf(new VersionVector())), undefined);
+});
+
 const expirations: [name: string, logged: string[], events: string[]][] = [
   ["restores a key that expired despite a remote renewal", ["B1 10 PEXPIREAT k 90", "A1 50 GONE k"], [
     "restore 0:k from B",
