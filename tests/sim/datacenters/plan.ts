@@ -28,7 +28,7 @@ export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
   const chosen = faults.filter((fault) =>
     fault === "cut" || fault === "failover" || random.below(fault === "overflow" ? 4 : 2) === 0
   );
-  const plan: Plan = { datacenters, racks, store, faults: chosen, writes: 400, ...fixed };
+  const plan: Plan = { datacenters, racks, store, faults: chosen, writes: 300, ...fixed };
   return { ...plan, faults: plan.faults.filter((fault) => isPossible(fault, plan)) };
 }
 

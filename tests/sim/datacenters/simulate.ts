@@ -20,6 +20,7 @@ const NOTICED_MS = 5000;
 /** Late effects, such as those of a short TTL, have this long to show. */
 const AFTERMATH_MS = 5000;
 const WRITES_PER_FAULT = 50;
+const LAST_ROUNDS = 5;
 
 /** The size of the writes that push a key's last write out of a small log. */
 const FILLER = "x".repeat(400);
@@ -122,6 +123,10 @@ export async function simulate(plan: Plan, seed: number, showsHistory = false): 
     if (random.below(2) === 0) key = keys[random.below(keys.length)]!;
     await key.write(random.below(plan.datacenters), random);
     await clock.run(random.below(8) === 0 ? random.below(200) : 1 + random.below(10));
+  }
+  // Only the last writes to a key show in its value, so each ends with a race.
+  for (let round = 0; round < LAST_ROUNDS; round++) {
+    for (const key of keys) await key.write(random.below(plan.datacenters), random);
   }
   const overflows = plan.faults.includes("overflow");
   if (overflows || plan.faults.includes("spill")) {
