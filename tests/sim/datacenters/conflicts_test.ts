@@ -7,7 +7,7 @@ import { STEP_ENTRIES } from "../../../core/replication/replica/datacenters/key_
 import { RecentChanges } from "../../../core/replication/replica/datacenters/recent_changes.ts";
 import { testOrdered } from "../../support/ordered_cluster.ts";
 import { racks, type SimClient, SimCluster } from "../../support/sim_cluster.ts";
-import { countSnapshots } from "./snapshots.ts";
+import { countSnapshots, settledKeys } from "./snapshots.ts";
 
 const locations = [...racks(1), ...racks(1, 1, "dc2")];
 const [SOON, LATER] = [4_000_000_000, 4_100_000_000];
@@ -26,7 +26,7 @@ const merged: readonly Case[] = [
   ["ZADD % 0 m", "ZADD % 2 m", "ZADD % 1 m", "ZSCORE % m", 1],
   ["ZADD % 0 m", "ZADD % GT 2 m", "ZADD % GT 1 m", "ZSCORE % m", 2],
   ["ZADD % 0 m", "ZINCRBY % 0.5 m", "ZINCRBY % 0.25 n", "ZRANGE % 0 -1 WITHSCORES", "[n 0.25 m 0.5]"],
-  ["SADD % m n o", "SREM % m", "SMOVE % % m; SMOVE % moved n", "SCARD %", 1],
+  ["SADD % m n o p", "SREM % m", "SMOVE % % m; SMOVE % %moved n", "SCARD %", 2],
   ["ZADD % 1 a 5 b 6 c", "ZADD % 7 d", "ZREMRANGEBYSCORE % 0 2; ZADD % 8 e", "ZRANGE % 0 -1", "[b c d e]"],
   ["ZADD % 1 a 5 b 6 c", "ZREMRANGEBYRANK % 0 -3", "ZADD % 0 d", "ZRANGE % 0 -1", "[d b c]"],
   ["ZADD % 0 a 0 b 0 c", "ZREMRANGEBYLEX % - (b", "ZADD % 0 a", "ZRANGE % 0 -1", "[a b c]"],
@@ -68,7 +68,7 @@ for (const [name, cases] of Object.entries({ merged, settled })) {
       const reply = `${steps[4]}`;
       assertEquals(await cluster.engines(...steps[3].replace("%", key).split(" ")), [reply, reply], steps.join(" | "));
     }
-    assertEquals(countSnapshots(cluster) > 0, name === "settled");
+    assertEquals(countSnapshots(cluster) > 0, name === "settled", settledKeys(cluster).join());
   });
 }
 
