@@ -80,7 +80,7 @@ export class HomeRoutes {
     order.route = route;
     order.mixedRoute = this.#isMixed(request, client) ? route : undefined;
     if (found !== undefined) this.#parts.traffic.add(this.#executed(request, client) ?? request, route !== undefined);
-    if (request.command.access !== Access.Read && request.command.byPrimary !== "watch") order.writeRoute = route;
+    if (request.command.access === Access.Write || client.session.localOnly) order.writeRoute = route;
     return route;
   }
   /** Where the request has to run, or why it can't. */
