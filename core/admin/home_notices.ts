@@ -2,6 +2,7 @@
 import type { ContestedKeys, ExclusiveKind } from "../contracts/exclusive_uses.ts";
 import {
   describeKeys,
+  HOLD_MS,
   homeCommand,
   type HomeKeys,
   type HomeRule,
@@ -18,8 +19,6 @@ import type { AdminNode } from "./admin_node.ts";
 import { describeRule, inOrder } from "./homes.ts";
 import { adviseMerging, noticesOfRefusals } from "./merge_advice.ts";
 
-/** Requests wait this long for a move, and then fail. */
-const STUCK_MS = 5_000;
 /** The most rules in one notice, and the most notices of each kind. */
 const SHOWN = 4;
 
@@ -91,7 +90,7 @@ export function findProblem(rule: HomeRule, { logs, topology, homeMoves, clock }
   const problem = (state: HomeProblem["state"], reason: string, remedy: string) => ({ state, reason, remedy });
   if (isMoving) {
     const [ms, awaited] = [clock.wall() - at, homeMoves.awaitedBy(rule)];
-    if (ms < STUCK_MS) return undefined;
+    if (ms < HOLD_MS) return undefined;
     // A move to a datacenter that is lost can't finish.
     const target = !isDatacenter(home) || home === own || logs.stateOf(home) === "up" ? home : own;
     return problem(

@@ -11,7 +11,7 @@ const NAMED_BYTES_MAX = 256;
 /** A request has met an undeclared key, and changed nothing. `rule` is that of the key; undefined if it is merged. */
 export class AwayFailure extends Failure {
   constructor(readonly rule: HomeRule | undefined, text: string) {
-    super(FailureKind.Keys, "Dynomite", text);
+    super(rule?.isMoving ? FailureKind.State : FailureKind.Keys, "Dynomite", text);
   }
 }
 
@@ -62,7 +62,7 @@ class AwayKeysOf implements AwayKeys {
     return this.#refusal(`would change ${describeKeys(rule.keys)}`, rule);
   }
   #refusal(use: string, rule: HomeRule | undefined): Failure {
-    if (rule?.isMoving) return new Failure(FailureKind.State, "Dynomite", `The request ${use}, whose home is changing`);
+    if (rule?.isMoving) return new AwayFailure(rule, `The request ${use}, whose home is changing`);
     const place = rule === undefined ? "which all datacenters merge" : `whose home is ${rule.home}`;
     return new AwayFailure(rule, `The request runs in ${this.#datacenter}, but ${use}, ${place}; nothing was changed`);
   }

@@ -20,6 +20,8 @@ export const KEPT_HOMES = "kept homes";
 export const MERGED = "";
 
 export const PREFIX_BYTES_MAX = 256;
+/** Requests wait this long for moving keys, and then fail. A move that doesn't begin by then holds them no longer. */
+export const HOLD_MS = 5_000;
 
 /** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
 export type HomeKeys =

@@ -4,7 +4,7 @@
  * treatment.
  */
 import { awayKeysBy } from "../contracts/away_keys.ts";
-import { describeKeys, homeCommand, type HomeRule, type HomeTable } from "../contracts/homes.ts";
+import { describeKeys, homeCommand, type HomeRule, type HomeTable, restricts, ruleNameOf } from "../contracts/homes.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
 import {
@@ -45,6 +45,12 @@ export type Route = string | undefined;
 export interface ScriptRoute {
   readonly route: Route;
   readonly isMixed: boolean;
+}
+
+const MOVING_ACTION = "is moving a key";
+
+export function isMoving(outcome: ScriptRoute | Failure): boolean {
+  return outcome instanceof Failure && outcome.action === MOVING_ACTION;
 }
 
 const watchedElsewhere = new Failure(
@@ -152,6 +158,10 @@ export class HomeRoutes {
   ruleOf(key: KeyName): HomeRule | undefined {
     return this.#table.ofName(key);
   }
+  /** The rule for the same keys now; undefined if it has been removed, or merges them. */
+  latestOf({ keys }: HomeRule): HomeRule | undefined {
+    return this.#table.rules.find((rule) => restricts(rule) && ruleNameOf(rule.keys) === ruleNameOf(keys));
+  }
   /** `met` has the rules of the undeclared keys that the script has met, and undefined for merged ones. */
   routeOfScript(request: Request, client: RoutedClient, met: readonly (HomeRule | undefined)[]): ScriptRoute | Failure {
     const found = met.reduce<RequestHome>(joinHomes, this.#finder.find(request, this.#table));
@@ -234,7 +244,7 @@ export class HomeRoutes {
     const remedy = awaited.length === 0 ? "" : `. The move waits for ${awaited.join(" and ")}; to finish it without: ` +
       `${homeCommand(rule.keys, rule.home)} --force`;
     const text = `The home of ${describeKeys(rule.keys)} is changing; the request was not executed${remedy}`;
-    return new Failure(FailureKind.State, "Dynomite", text);
+    return new Failure(FailureKind.State, "Dynomite", text, MOVING_ACTION);
   }
   #unreachable({ keys, home }: HomeRule, state: "down" | "absent"): Failure {
     const [problem, condition, flag] = state === "down"

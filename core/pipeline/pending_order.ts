@@ -262,7 +262,7 @@ export class PendingOrder {
   /** Like `markWrites`, for all requests. */
   markAll(): () => boolean {
     const last = this.#ring.count === 0 ? NONE : this.#ring.lastNumber;
-    return () => !this.#isPending(last);
+    return () => !this.#isPending(last) || this.awaitsCluster;
   }
   /** True if a read is unanswered that later writes could overtake. A write that isn't recorded counts as a read. */
   get hasRead(): boolean {

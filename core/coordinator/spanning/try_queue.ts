@@ -9,7 +9,7 @@
  * A pipeline stays fast because consecutive requests for one owner share a try.
  */
 import { AwayFailure } from "../../contracts/away_keys.ts";
-import type { HomeRule } from "../../contracts/homes.ts";
+import { HOLD_MS, type HomeRule } from "../../contracts/homes.ts";
 import type { Replica } from "../../contracts/replica.ts";
 import type { ScriptContext, TryCodec, TryOutcome } from "../../contracts/spanning.ts";
 import { decodeLatin1 } from "../../lib/bytes.ts";
@@ -19,9 +19,11 @@ import { KeyList, type Request, Routing } from "../../pipeline/request.ts";
 import type { Client } from "../../frontend/request_sink.ts";
 import type { WatchedKeys } from "../../frontend/watched_keys.ts";
 import type { ReplicaSet } from "../../ring/replica_set.ts";
+import { AWAY_ACTION } from "../../replication/requests/request_failures.ts";
+import { sleep } from "../../system/clock.ts";
 import { isUnready } from "../cluster_view.ts";
 import type { HomeCopies } from "../home_copies.ts";
-import type { HomeRoutes, ScriptRoute } from "../home_routes.ts";
+import { type HomeRoutes, isMoving, type ScriptRoute } from "../home_routes.ts";
 import { Action, differentOwners, Plan, type Planner } from "../planner.ts";
 import { exceedsLimits } from "./attempt.ts";
 import type { SpanParts } from "./ranges.ts";
@@ -34,8 +36,8 @@ const SHARED_MAX = 64;
 const SHARED_BYTES_MAX = 256 * 1024;
 /** How often a request is tried again with a key at which it was undone. */
 const MET_KEYS_MAX = 2;
-/** A request can meet a merged key, a home and a second home. More would need rules that keep changing. */
-const MET_RULES_MAX = 3;
+/** A request can meet a merged key, a home and a second home, and each again after a move. */
+const MOVES_MAX = 8;
 
 /** What a script needs to run in another datacenter. */
 export interface ScriptHomes {
@@ -75,6 +77,7 @@ interface Entry {
   /** The rules of the keys for which it has changed its datacenter (`HomeRoutes.routeOfScript`), and where it is now. */
   metRules?: readonly (HomeRule | undefined)[];
   moved?: ScriptRoute;
+  moveCount: number;
 }
 
 export class TryQueue {
@@ -132,7 +135,7 @@ export class TryQueue {
     const copy = request.copy();
     // No later write is in flight that a repetition could see.
     copy.isRecorded = false;
-    this.#entries.push({ request: copy, sink, target, hint, state, metKeys: [] });
+    this.#entries.push({ request: copy, sink, target, hint, state, metKeys: [], moveCount: 0 });
     this.#bytes += copy.end;
     this.#client.replies.order.isExclusive = true;
   }
@@ -217,6 +220,7 @@ export class TryQueue {
   }
 
   #tried(shared: readonly Entry[], outcome: TryOutcome | Failure): void {
+    if (outcome instanceof Failure && this.#followsFailure(shared[0]!, outcome)) return;
     if (outcome instanceof Failure) return this.#finish(shared.map(() => outcome));
     if (outcome.type === "done") {
       for (const { hint, metKeys } of shared) hint?.succeeded(metKeys);
@@ -231,26 +235,43 @@ export class TryQueue {
   #meetsHome([first, ...others]: readonly Entry[], index: number, key: Uint8Array | undefined): boolean {
     const [{ scripts, homes }, { database }] = [this.#parts, first!.request];
     if (key === undefined || !scripts.away?.()?.has(key, database)) return false;
-    if (index === 0) return this.#follow(first!, homes.routes()!.ruleOf({ key: decodeLatin1(key), database }));
+    if (index === 0) return this.#follow(first!, [homes.routes()!.ruleOf({ key: decodeLatin1(key), database })]);
     // The requests before it run here first.
     others[index - 1]!.state = "alone";
     queueMicrotask(this.#next);
     return true;
   }
-  /** Sends the oldest request to where it can also use the keys of this rule. Returns false if it has to stay. */
-  #follow(entry: Entry, rule: HomeRule | undefined): boolean {
-    const { homes: { routes, copies } } = this.#parts;
-    const met = entry.metRules = [...entry.metRules ?? [], rule];
-    if (this.#watchedKeys !== undefined || met.length > MET_RULES_MAX) return false;
-    const moved = routes()?.routeOfScript(entry.request, this.#client, met);
-    if (moved instanceof Failure) this.#finish([moved]);
-    else if (moved !== undefined) {
-      Object.assign(entry, { moved, state: "alone" });
-      this.#client.replies.order.writeRoute = moved.route;
-      void (moved.isMixed ? copies.send(moved.route!) : Promise.resolve(undefined))
-        .then((failure) => failure === undefined ? this.#next() : this.#finish([failure]));
+  /** Returns false unless the oldest request has failed for the home of a key, and goes there. */
+  #followsFailure(entry: Entry, failure: Failure): boolean {
+    if (failure instanceof AwayFailure) return this.#follow(entry, [failure.rule]);
+    // Its keys have moved while it was queued.
+    return failure.action === AWAY_ACTION && this.#follow(entry, []);
+  }
+  /** Sends the oldest request to where it can also use the keys of these rules. Returns false if it has to stay. */
+  #follow(entry: Entry, rules: readonly (HomeRule | undefined)[]): boolean {
+    const met = entry.metRules = [...entry.metRules ?? [], ...rules];
+    if (this.#watchedKeys !== undefined || ++entry.moveCount > MOVES_MAX) return false;
+    void this.#move(entry, met).then((failure) => failure === undefined ? this.#next() : this.#finish([failure]));
+    return true;
+  }
+  async #move(entry: Entry, met: readonly (HomeRule | undefined)[]): Promise<Failure | undefined> {
+    const [{ homes: { routes, copies }, span: { clock } }, { replies: { order } }] = [this.#first, this.#client];
+    const route = () => {
+      const [homes, { request }] = [routes(), entry];
+      const rules = met.map((rule) => rule && homes?.latestOf(rule));
+      return homes?.routeOfScript(request, this.#client, rules) ?? { route: undefined, isMixed: false };
+    };
+    let moved = route();
+    // Like any request for moving keys, it waits, and the move doesn't wait for it.
+    for (const end = clock.now() + HOLD_MS; isMoving(moved) && clock.now() < end; moved = route()) {
+      order.awaitsCluster = true;
+      await sleep(CHECK_MS, clock);
     }
-    return moved !== undefined;
+    order.awaitsCluster = false;
+    if (moved instanceof Failure) return moved;
+    Object.assign(entry, { moved, state: "alone" });
+    order.writeRoute = moved.route;
+    return moved.isMixed ? await copies.send(moved.route!) : undefined;
   }
   /**
    * Another try is worth it if the key is where that would run: a script without declared keys follows its first key,
@@ -283,7 +304,7 @@ export class TryQueue {
     if (plan.action === Action.Refuse) return this.#finish([plan.failure]);
     if (plan.action === Action.Several) return this.#finish([differentOwners]);
     const sink = sinkOf((outcome) => {
-      if (outcome instanceof AwayFailure && this.#follow(entry, outcome.rule)) return;
+      if (outcome instanceof Failure && this.#followsFailure(entry, outcome)) return;
       if (entry.state !== "skipped" || !exceedsLimits(outcome)) return this.#finish([outcome]);
       entry.state = "alone";
       queueMicrotask(this.#next);

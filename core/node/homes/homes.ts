@@ -2,6 +2,7 @@
 import type { Definition } from "../../contracts/cluster_state.ts";
 import {
   describeKeys,
+  HOLD_MS,
   type HomeRule,
   HomeTable,
   isRemoved,
@@ -22,8 +23,6 @@ import type { EventRecorder } from "../../reports/insight.ts";
 import { type Clock, sleep } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 
-/** Requests wait this long for moving keys, and then fail. A move that doesn't begin by then holds them no longer. */
-export const HOLD_MS = 5_000;
 /** The longest wait for the requests that are in flight when a move begins. Later ones are refused by their primary. */
 export const DRAIN_MS = 2_500;
 const DRAIN_CHECK_MS = 2;

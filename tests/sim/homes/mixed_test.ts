@@ -81,6 +81,23 @@ testWithRules("a script runs at the home of an undeclared key", async (world) =>
   assertEquals(await call(us, ["EVAL", PUSH, "0", "m:n", "m:list"]), "1");
 });
 
+testWithRules("a script waits for the move of an undeclared key, and doesn't delay it", async (world) => {
+  const us = world.in("us")[0]!;
+  const replies: string[] = [];
+  let isMoving = true;
+  const push = async () => {
+    while (isMoving) replies.push(await call(us, ["EVAL", PUSH, "0", "us:n", "m:list"]));
+  };
+  const pushing = push();
+  const [, trips] = await world.timed(async () => {
+    for (const home of ["eu", "us"]) await world.mustHome(us, "prefix us:", home);
+  });
+  isMoving = false;
+  await pushing;
+  assertEquals(replies, replies.map((_, i) => `${i + 1}`));
+  assertLess(trips, 25);
+});
+
 testWithRules("MGET, DEL and flushes work over several homes, and status names a refusal", async (world) => {
   const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
   const writes = ["SET a 1", "SET us:b 2", "SET m:c 3"];

@@ -4,7 +4,7 @@ import type { Settings } from "../../../conf/options/settings.ts";
 import { DRAIN_MS } from "../../../core/node/homes/homes.ts";
 import { Client } from "../../support/concurrent_client.ts";
 import type { Machine } from "../operator/machine.ts";
-import { type Fault, type Plan, REGIONS, type ViolationKind } from "./plan.ts";
+import { type Fault, isCalm, type Plan, REGIONS, type ViolationKind } from "./plan.ts";
 import { Regions, ROUND_TRIP_MS } from "./regions.ts";
 
 const SKEW_MS = 400;
@@ -29,7 +29,9 @@ export class HomesWorld extends Regions<ViolationKind> {
 
   constructor(readonly plan: Plan, seed: number, print?: (line: string) => void) {
     const flags: Settings = plan.store === "memcached" ? { data_store: "memcached" } : {};
-    super({ store: plan.store === "redis" ? "redis" : "file", flags }, seed, print);
+    // Without faults, a bystander may wait for less time than a slow disk takes.
+    const fsyncMs = isCalm(plan) ? 1 : undefined;
+    super({ store: plan.store === "redis" ? "redis" : "file", flags, fsyncMs }, seed, print);
     this.regions = REGIONS.filter((_, i) => plan.nodes[i]! > 0);
     this.network.delayBetween = (from, to) => {
       const [a, b] = [from, to].map((host) => this.machines.find((machine) => machine.host === host));
