@@ -25,6 +25,8 @@ export interface Snapshot extends SnapshotHead {
 interface Codec extends Pick<LogProtocol, "lateForm" | "parts"> {
   /** True if the key's conditions from `time` on hold, both here and in the snapshot's value. */
   holdsSince(time: Time): boolean;
+  /** Called if the result lacks a change that the sender may have kept. */
+  onLeftOut(): void;
 }
 
 /** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
@@ -84,7 +86,11 @@ export function changesAfter(
       const isMissing = operations.length === 0 && isDeletion(value);
       if (continuesKey(change.effect) && (isMissing || mayFollowDeletion(entry))) return undefined;
       const role = codec.parts?.roleOf?.(change.effect);
-      if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry, datacenter)) continue;
+      if (role === "advance" && !isOfSender && !orders.of(name).isSharedBy(entry, datacenter)) {
+        // The sender's log may reach further back, and show that the order was shared.
+        codec.onLeftOut();
+        continue;
+      }
       // The entries of one datacenter arrive at the sender in the same order.
       if (role === "append" && (producer ??= writer) !== writer) return undefined;
       const merged = isNewer(newest, time) ? history.merge(change, time, entriesAt) : undefined;

@@ -30,12 +30,13 @@ function setUp(datacenter = A, datacenterCount = 2) {
   replica.add(`${"ABC"[datacenter]}1 SET other`);
   const state = {
     further: [] as readonly Effect[] | undefined,
+    leavesOut: false,
     included: [] as EntryId[],
     acknowledged: ["", "", ""],
   };
   const conflicts = new ConflictedKeys(replica.with(() => ({
     changes: {
-      changesAfter: () => state.further,
+      changesAfter: (_name, _snapshot, onLeftOut) => (state.leavesOut && onLeftOut!(), state.further),
       hasExpired: () => false,
       hasOrder: () => false,
       isOutlived: () => false,
@@ -272,6 +273,13 @@ Deno.test("ConflictedKeys adopts a snapshot once the log has its entries, and re
   state.further = [effectOf("RPUSH k b")];
   assertEquals([tick(), replica.store.applied], [["value k"], ["SNAPSHOT k A1:1 #50; RPUSH k b"]]);
   assertEquals(conflicts.isSettled, true);
+});
+
+Deno.test("ConflictedKeys asks again after it has adopted a snapshot without one of its own changes", () => {
+  const { state, tick, receive } = setUp(B);
+  state.leavesOut = true;
+  receive("A1 SNAPSHOT k B1:1 #Infinity");
+  assertEquals([tick(), tick(500)], [["value k"], ["request k at 1"]]);
 });
 
 const obstacles: Record<string, [(test: ReturnType<typeof setUp>) => void, logged: string[]]> = {
