@@ -164,7 +164,10 @@ export class Homes {
   #abortWatches(former: HomeTable): void {
     const { clients, parts: { protocol } } = this.#node;
     for (const { watchedKeys } of clients.list()) {
-      const hasMoved = watchedKeys?.keys?.some((key) => this.table.ofName(key)?.at !== former.ofName(key)?.at);
+      const hasMoved = watchedKeys?.keys?.some((key) => {
+        const [rule, formerRule] = [this.table.ofName(key), former.ofName(key)];
+        return rule?.at !== formerRule?.at || rule?.isMoving !== formerRule?.isMoving;
+      });
       if (hasMoved) watchedKeys!.expire(protocol.transactions!.changedReply);
     }
   }
