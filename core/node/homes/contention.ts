@@ -11,6 +11,7 @@
 import type { ContestedKeys, ExclusiveKind } from "../../contracts/exclusive_uses.ts";
 import { type HomeTable, printableStartOf, textOfPrefix } from "../../contracts/homes.ts";
 import { digestOf } from "../../contracts/precedence.ts";
+import { isNote } from "../../effects/conditions.ts";
 import { type ClientCommand, CommandKind, type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
 import type { EffectList } from "../../effects/effect_list.ts";
 import type { Entry } from "../../effects/log_entry.ts";
@@ -130,7 +131,7 @@ export class Contention implements UseWatcher {
     return judge && ((list) => {
       const effects = list.byteCount > BYTES_MAX ? [] : list.decode().slice(0, EFFECTS_MAX);
       for (const effect of effects) {
-        const kind = effect.kind === EffectKind.Exact ? undefined : judge(effect, effects);
+        const kind = isWrite(effect) ? judge(effect, effects) : undefined;
         if (kind !== undefined) this.#remember(kind, effect, effects);
       }
     });
@@ -160,7 +161,7 @@ export class Contention implements UseWatcher {
     for (const { effects } of entries) {
       for (const effect of effects) {
         const use = this.#uses.get(effect.keys[0]!);
-        if (use?.database !== effect.database || effect.kind === EffectKind.Exact) continue;
+        if (use?.database !== effect.database || !isWrite(effect)) continue;
         if (use.kind === "lock" && effect.kind === EffectKind.Commutative) this.#groupOf(use).areCounters = true;
         else if (this.#contests(effect, use)) this.#add(use);
       }
@@ -211,4 +212,9 @@ export function prefixOf(key: string): string {
   const hasFolder = name >= 0 && name < parts.length - 1;
   const prefix = hasFolder ? parts.slice(0, id).join("") : parts.join("").replace(/(?<=\p{L}\W?_?)[\d-]+$/u, "");
   return decodeLatin1(encode(prefix));
+}
+
+/** Whether an effect is a write of its own, rather than a description of another one. */
+function isWrite(effect: Effect): boolean {
+  return effect.kind !== EffectKind.Exact && !isNote(effect);
 }
