@@ -102,6 +102,8 @@ export class LineProtocol implements Protocol {
   readonly commands = lineCommands;
   readonly replyFormats: readonly string[];
   readonly usualFormats: number;
+  /** Only the log uses it, and this protocol has no effects to log. */
+  declare readonly conditions: Protocol["conditions"];
   readonly split = { writePart: this.writePart, mergesByKey: false, mergeReplies: this.mergeReplies };
   readonly server = { handshake: this.handshake, probes: [PING], queries: [] };
   readonly peers = { probe: PING, legacyProbe: PING, isLegacy: ({ command }: Request) => command.name !== "secret" };

@@ -125,10 +125,12 @@ Deno.test("ReplicatedCluster.update() gives routes to all peers, but in a leader
   }
 });
 
-Deno.test("ReplicatedCluster.logsEvent() holds if the datacenter has a subscriber", () => {
-  for (const [subscriber, logs] of [[1, true], [REMOTE, false]] as const) {
+Deno.test("ReplicatedCluster.logsEvent() holds if a datacenter that gets the event has a subscriber", () => {
+  for (
+    const [subscriber, isShared, logs] of [[1, false, true], [REMOTE, false, false], [REMOTE, true, true]] as const
+  ) {
     const { cluster, calls } = create({ subscribed: [subscriber] });
-    assertEquals([cluster.logsEvent(message("a")), calls], [logs, ["onEvent"]]);
+    assertEquals([cluster.logsEvent(message("a"), isShared), calls], [logs, ["onEvent"]]);
   }
 });
 

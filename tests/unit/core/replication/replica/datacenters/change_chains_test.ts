@@ -74,6 +74,7 @@ Deno.test("KeyIndex takes under 100 bytes for a key with one change, and keeps f
   const index = new KeyIndex(log, { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] }, {
     onExpiredEarly() {},
     onUnnoticed() {},
+    keysOf: () => [],
   });
   for (let position = 1; position <= count; position++) log.append(entryAt(position, [overwrite(`own:${position}`)]));
   index.advance();

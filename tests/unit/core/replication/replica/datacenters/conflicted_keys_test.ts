@@ -36,7 +36,11 @@ function setUp(datacenter = A, datacenterCount = 2) {
   };
   const conflicts = new ConflictedKeys(replica.with(() => ({
     changes: {
-      changesAfter: (_name, _snapshot, onLeftOut) => (state.leavesOut && onLeftOut!(), state.further),
+      changesAfter: (
+        _name: string,
+        _snapshot: unknown,
+        onLeftOut?: () => void,
+      ) => (state.leavesOut && onLeftOut!(), state.further),
       hasExpired: () => false,
       hasOrder: () => false,
       isOutlived: () => false,
