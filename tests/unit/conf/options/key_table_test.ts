@@ -441,6 +441,12 @@ const ours: readonly Row[] = [
   },
   { key: "secret", valid: [own("0123456789abcdef")], invalid: ["short", "''"] },
   { key: "copies", default: "3", valid: [own("1"), own("7")], invalid: [...notIntegers, "0", "8"] },
+  {
+    key: "merge",
+    valid: [["'session:'", "session:"], ["'session:, --db 1'", "session:,--db 1"], own("--all")],
+    invalid: ["''", "session:*", "--db", "--any", "a,,b"],
+    with: ["insecure: true", "host: a"],
+  },
   { key: "spare", default: "false", valid: [own("true")], invalid: notBooleans },
   { key: "replace_after", default: "0", valid: [["30m", "1800000"]], invalid: notIntegers },
   { key: "hold_upgrade", default: "false", valid: [own("true")], invalid: notBooleans },
