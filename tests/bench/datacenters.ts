@@ -1,5 +1,5 @@
 /**
- * What a write costs with two datacenters of three nodes: the bytes between them, with IP headers, and the CPU time of
+ * What a merged write costs with two datacenters of three nodes: the bytes between them, with IP headers, and the CPU time of
  * all nodes. Needs network namespaces and nftables.
  */
 import { assert, assertEquals } from "@std/assert";
@@ -20,8 +20,9 @@ const WORDS = "alpha bravo charlie delta echo foxtrot golf hotel india juliet ki
 
 /** A pipeline has `depth` writes, and is followed by a pause. */
 const loads = [
-  { name: "pipelines of 50", depth: 50, writes: 20_000, pauseMs: 0 },
-  { name: "one every 5 ms", depth: 1, writes: 300, pauseMs: 5 },
+  { name: "pipelines of 50", depth: 50, writes: 20_000, pauseMs: 0, options: [] },
+  { name: "pipelines of 50", depth: 50, writes: 20_000, pauseMs: 0, options: ["XX"] },
+  { name: "one every 5 ms", depth: 1, writes: 300, pauseMs: 5, options: [] },
 ] as const;
 
 /** An order of about 350 bytes. */
@@ -61,6 +62,9 @@ class Contender {
       return nodes;
     });
     await here![0]!.reports(/^healthy: .*dc2 has 3 nodes and 3 copies/s);
+    const { code, stderr } = await here![0]!.run("merge --all --data node.db");
+    // A baseline that doesn't know the command merges all keys anyway.
+    assert(code === 0 || launcher !== ownLauncher, stderr);
     const remote = `{ ${there!.map(({ host }) => host)} }`;
     await Promise.all(here!.map((node) =>
       node.shell(`nft 'add table ip wan; add counter ip wan link
@@ -88,10 +92,10 @@ class Contender {
     return 1000 * (await this.#bytes() - bytes) / (performance.now() - start);
   }
   /** Returns the bytes and the CPU time per write, until the other datacenter has the last one. */
-  async write({ depth, pauseMs }: typeof loads[number], count: number) {
+  async write({ depth, pauseMs, options }: typeof loads[number], count: number) {
     using writer = await this.here[0]!.connect();
     using reader = await this.there[0]!.connect();
-    const writes = Array.from({ length: count }, (_, i) => ["SET", `order:${i}`, documentOf(this.#random)]);
+    const writes = Array.from({ length: count }, (_, i) => ["SET", `order:${i}`, documentOf(this.#random), ...options]);
     const [bytes, cpuUs] = [await this.#bytes(), this.#cpuUs];
     for (let i = 0; i < count; i += depth) {
       for (const { text } of await writer.pipeline(writes.slice(i, i + depth))) assertEquals(text, "OK");
@@ -122,7 +126,7 @@ export async function benchDatacenters(flags: BenchFlags, stop: AbortSignal): Pr
       for (const contender of contenders) {
         const { bytes, cpuUs } = await contender.write(load, count);
         assert(bytes > 0, "the writes have crossed the link");
-        const row = [`\`SET\`, ${load.name}`, contender.name];
+        const row = [`\`${["SET", ...load.options].join(" ")}\`, ${load.name}`, contender.name];
         if (round > 0) table.add(row, { [BYTES]: bytes, "CPU time of six nodes, µs": cpuUs });
       }
     }

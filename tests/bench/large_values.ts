@@ -166,6 +166,7 @@ async function addRows(
       remote.map((node) => node.start(`--host ${node.name} --datacenter dc2 ${line}`, program).ready()),
     );
     await nodes[0]!.reports(/^healthy: .*dc2 has 3 nodes and 3 copies/s);
+    await nodes[0]!.succeed("merge --all --data node.db");
     nodes.push(...remote);
   }
   const value = randomBytes(Math.min(valueBytes, flags.quick ? LARGE_BYTES + 1024 : Infinity));

@@ -37,7 +37,7 @@ if (Deno.build.os === "linux") {
 
   testWith([NAMESPACES, "nft"], "bench datacenters counts the bytes between two datacenters", async () => {
     const { rows } = await bench("datacenters");
-    assertEquals(rows.filter((row) => figureOf(row[3]) > 0).length, 3);
+    assertEquals(rows.filter((row) => figureOf(row[3]) > 0).length, 4);
   });
 
   testWith([REFERENCE], "bench shapes says whether each target holds", async () => {

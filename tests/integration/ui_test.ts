@@ -213,7 +213,7 @@ testWith([BROWSER, NAMESPACES], "/ui shows the backlog's limit, and the conflict
   for (const [node, name] of [[eu, "eu"], [us, "us"]] as const) {
     await node.start(
       `--host ${node.name} --datacenter ${name} --join eu.example --data node.db --secret 0123456789abcdef ` +
-        "--insecure --token open-sesame --stats-addr 0.0.0.0 --set backlog_size=100mb",
+        "--insecure --token open-sesame --stats-addr 0.0.0.0 --set backlog_size=100mb --set merge=--all",
     ).ready();
   }
   await using browser = await Browser.start();
