@@ -71,7 +71,7 @@ export function list<T>(key: string, type: ValueType<T>): Option<readonly T[]> {
 }
 
 export function commaList<T>(key: string, type: ValueType<T>, row: { readonly default: string }): Option<T>;
-export function commaList<T>(key: string, type: ValueType<T>): Option<T | undefined>;
+export function commaList<T>(key: string, type: ValueType<T>, row?: Row): Option<T | undefined>;
 export function commaList<T>(key: string, type: ValueType<T>, row?: Row): Option<T | undefined> {
   return { ...row, key, type, shape: "comma list" };
 }

@@ -102,7 +102,7 @@ export const options = {
     hashTag: scalar("hash_tag", hashTag),
     hashTagPrefixes: list("hash_tag_prefixes", text),
     autoKeepTogether: scalar("auto_keep_together", boolean, { default: "false" }),
-    merge: commaList("merge", mergedKeys),
+    merge: commaList("merge", mergedKeys, { isLater: true }),
     atomicCommands: scalar("atomic_commands", boolean, { default: "true" }),
     strictOrder: scalar("strict_order", boolean, { default: "false" }),
     scriptPrivateCopies: scalar("script_private_copies", boolean, { default: "false" }),
