@@ -96,10 +96,11 @@ testInRegions("only the home expires its keys, and the others' keys don't wait f
 });
 
 for (const size of [3, 4]) {
-  const options = { nodes: { eu: 3, us: size }, flags: { hold_upgrade: "true" } };
+  const options = { nodes: { eu: 3, us: size }, flags: { hold_upgrade: "true" }, isExact: true };
   testInRegions(`before the version 0.8, only the home evicts its keys (${size})`, options, async (world) => {
     const [eu, us] = [world.in("eu")[0]!, world.in("us")[0]!];
     await world.mustHome(eu, "prefix lock:", "eu");
+    await world.mustHome(eu, "all", null);
     const locks = range(100).map((i) => `lock:${i}`);
     await callAll(eu, ...locks.map((key) => `SET ${key} 1`));
     await world.sleep(2000);

@@ -659,7 +659,7 @@ export const bugs: readonly LogBug[] = [
     description: "a derived key isn't settled although it has overtaken a change of its source",
     script: "derived-key-overtakes-its-source",
     check: "replicas-differ",
-    edits: [["replica/datacenters/recent_changes.ts", " || entry.id.epoch < this.#derivedEpoch", ""]],
+    edits: [["replica/datacenters/recent_changes.ts", "!isNewer(changes.read, time)", "true"]],
   },
   {
     name: "prefer-old-overwrite",
@@ -680,11 +680,7 @@ export const bugs: readonly LogBug[] = [
     description: "a datacenter takes a snapshot that lacks an entry which has left its log",
     script: "snapshot-lacks-a-dropped-entry",
     check: "replicas-differ",
-    edits: [[
-      "replica/datacenters/snapshot_replay.ts",
-      "!log.archiveBase.version.every((id) => version.has(id))",
-      "false",
-    ]],
+    edits: [["replica/datacenters/snapshot_replay.ts", "index.hasDroppedOthers(version)", "false"]],
   },
   {
     name: "skip-entries-behind-copy",

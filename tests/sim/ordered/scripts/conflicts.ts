@@ -30,6 +30,7 @@ export const conflicts = {
     settings: { datacenters: 2, racks: 1 },
     play(s) {
       conflict(s, incr, derive);
+      s.restart("X");
       s.restart("A");
     },
   },
