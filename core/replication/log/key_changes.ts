@@ -154,6 +154,10 @@ export class KeyChanges {
     return isNewer(this.expiration?.time ?? NEVER, this.deleted) && !isNewer(this.#newestWrite, this.deleted);
   }
   expire(expiration: Expiration, isOwn: boolean): void {
+    // A late expiration of an earlier lifetime says nothing about the one that has ended here.
+    const isOfEarlierLifetime = isNewer(this.#lifetimeSet, expiration.time) &&
+      isNewer(this.expiration?.time ?? NEVER, this.#lifetimeSet);
+    if (!isOwn && isOfEarlierLifetime) return;
     if (isOwn || this.#isChangedSince || this.expiration === undefined) {
       this.expiration = expiration;
       this.#expiredIn = [];
