@@ -113,6 +113,15 @@ Deno.test("ConflictedKeys sends no more snapshots while 4 MB of them aren't ackn
   assertEquals(tick(), ["snapshot j"]);
 });
 
+Deno.test("ConflictedKeys lets unacknowledged snapshots take an eighth of a small log", () => {
+  const { replica, tick, ask } = setUp();
+  replica.node.sizes.log = 8000;
+  ask("k".repeat(1000));
+  assertEquals(tick().length, 1);
+  ask("j");
+  assertEquals(tick(100), []);
+});
+
 Deno.test("ConflictedKeys spaces the snapshots of one key", () => {
   const { tick, ask } = setUp();
   ask("k");

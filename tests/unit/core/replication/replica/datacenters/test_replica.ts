@@ -164,7 +164,7 @@ class TestNode {
   readonly clock = new SimClock(1000, START);
   readonly timestamps = new HybridClock(this.clock);
   readonly timings = { primaryTimeout: 1000 };
-  readonly sizes = { portion: 2 ** 16 };
+  readonly sizes = { portion: 2 ** 16, log: 2 ** 26 };
   readonly counters = { keysCopied: 0 };
   readonly resyncThrottle = { delayAfter: () => 5 };
   readonly down = new Set<number>();
