@@ -28,6 +28,8 @@ export interface Findings {
   expiredEarly(name: string, datacenter: number): void;
   /** Another datacenter's request that may have no answer. */
   requested(request: Effect, datacenter: number): void;
+  /** Another datacenter's snapshot that wasn't adopted, for an unknown reason. */
+  missed(name: string, snapshot: Effect, id: EntryId): void;
   /** The last snapshot that this datacenter has sent or adopted. */
   settledBy(name: string, snapshot: Effect, id: EntryId): void;
 }
@@ -101,8 +103,7 @@ export class ConflictSearch {
     if (!isRequest(effect)) {
       if (isOwn) this.#settle(name, entry);
       if (this.#settled.get(name) === true) this.#findings.settledBy(name, effect, entry.id);
-      // It wasn't adopted. The key is settled again, because it is unknown why.
-      if (!this.#settled.has(name)) return this.#findings.add(name, Rank.Trusted);
+      if (!this.#settled.has(name)) return this.#findings.missed(name, effect, entry.id);
       return void this.#settled.set(name, false);
     }
     if (this.#settled.has(name) || adoptedIn(effect) !== undefined) return;

@@ -19,6 +19,7 @@ Deno.test("ConflictSearch.step() stops when its time is up, and the next step co
     add: (name) => void found.push(name),
     expiredEarly() {},
     requested() {},
+    missed() {},
     settledBy() {},
   });
   const slowClock = { now: () => 30 * found.length };

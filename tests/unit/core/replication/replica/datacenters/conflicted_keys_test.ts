@@ -453,6 +453,25 @@ Deno.test("ConflictedKeys.begin() remembers its predecessor's snapshot, which a 
   assertEquals(tick(3000), []);
 });
 
+Deno.test("ConflictedKeys.begin() remembers an unadopted snapshot, so that a worse one doesn't settle the key", () => {
+  for (const [version, later] of [["B1:1", ["request k at 1"]], ["A1:1 B1:1", []]] as const) {
+    const { replica, conflicts, tick, receive } = setUp(B, 3);
+    replica.add("A1 SNAPSHOT k B1:1 #Infinity");
+    conflicts.begin();
+    receive(`C1 SNAPSHOT k ${version} #Infinity`);
+    assertEquals([tick(), tick(500)], [["value k"], later]);
+  }
+});
+
+Deno.test("ConflictedKeys keeps a waiting snapshot when an earlier one that it includes arrives", () => {
+  const { replica, tick, receive } = setUp(B, 3);
+  receive("C1 SNAPSHOT k A1:2 B1:1 #Infinity");
+  receive("A1 SNAPSHOT k B1:1 #Infinity");
+  assertEquals(tick(), []);
+  replica.add("A1 SET other", "A1 SET other");
+  assertEquals(tick(), ["value k"]);
+});
+
 Deno.test("ConflictedKeys.begin() repeats the requests of an earlier epoch that have left the log", () => {
   const { replica, conflicts, tick } = setUp(B);
   conflicts.settle("0:k", 0);
