@@ -7,16 +7,18 @@
  *
  * Messages keep their order. When a connection ends, messages in flight are lost, and both sides learn that: this side
  * from `onOpen`, the other one from the handshake with which each connection begins.
+ *
+ * A link to another datacenter has a second connection for bulk traffic, so that TCP shares the bandwidth between the
+ * two, and a request never waits behind a backlog. They begin and end together.
  */
-import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/bytes.ts";
 import { type Logger, messageOf } from "../system/logger.ts";
 import type { PeerCodec } from "../contracts/peer_codec.ts";
 import { type Address, type Connection, formatAddress } from "../system/transport.ts";
-import { LogPayloads } from "./log_payloads.ts";
+import { LogLane } from "./log_lane.ts";
+import type { LogPayloads } from "./log_payloads.ts";
 import { BackOff } from "./upstream_connection.ts";
 import type { UpstreamParts } from "./upstream_options.ts";
-import { WriteBuffer, type WriteOwner } from "./write_buffer.ts";
 
 /** The bounds of the time to connect, which is otherwise `primary_timeout`. */
 const CONNECT_MS_MIN = 1_000;
@@ -29,12 +31,11 @@ const RETRY_MS_MAX = 500;
  * the replication logs bound the rest (log_sizes.ts).
  */
 const STUCK_TIMEOUTS = 5;
-const FREE_BYTES = 1024 * 1024;
 
 /** The callbacks of a `LogLink`. None of them may throw. */
 export interface LogLinkOwner {
   /** Writes the first payload of each connection, which identifies this node. */
-  sendHandshake(out: ByteWriter): void;
+  sendHandshake(out: ByteWriter, bulk?: ByteWriter): void;
   /** Called for each new connection, when only the handshake has been written. */
   onOpen(): void;
   /** The other node can't be reached: it refuses connections, or doesn't answer. */
@@ -43,12 +44,14 @@ export interface LogLinkOwner {
   isPaused?(): boolean;
   /** True if messages to the other node are worth compressing, and it can read them. */
   compresses?(): boolean;
+  /** True if the next connection should have a second one for bulk traffic. */
+  separatesBulk?(): boolean;
 }
 
 const State = { Idle: 0, Connecting: 1, Open: 2, Closed: 3 } as const;
 type State = typeof State[keyof typeof State];
 
-export class LogLink implements WriteOwner {
+export class LogLink {
   readonly address: Address;
   /** Messages for the next `flush`. To be written only while the link is open. */
   readonly payload: LogPayloads;
@@ -58,21 +61,21 @@ export class LogLink implements WriteOwner {
   readonly #backOff: BackOff;
   readonly #timeoutMs: number;
   #state: State = State.Idle;
-  #connection: Connection | undefined;
-  #out: WriteBuffer | undefined;
+  readonly #main: LogLane;
+  readonly #bulk: LogLane;
+  /** The lanes of the current or last connection. */
+  #lanes: readonly LogLane[];
   #endPause: (() => void) | undefined;
   #finished: Promise<void> | undefined;
   /** When the current connection was opened, in monotonic ms. */
   openedAt = -Infinity;
-  sentBytes = 0;
-  /** The time of the last flush that found that the connection had accepted bytes, or had nothing to send. */
-  #movedAt = -Infinity;
-  #notedBytes = 0;
 
   constructor(address: Address, codec: PeerCodec, parts: UpstreamParts, owner: LogLinkOwner, primaryTimeoutMs = 0) {
     this.#timeoutMs = Math.max(primaryTimeoutMs, CONNECT_MS_MIN);
     this.address = address;
-    this.payload = new LogPayloads(codec, parts.backpressure.requests.memory);
+    this.#lanes = [this.#main = new LogLane(codec, parts)];
+    this.#bulk = new LogLane(codec, parts);
+    this.payload = this.#main.payload;
     this.#parts = parts;
     this.#owner = owner;
     this.#logger = parts.logger;
@@ -83,7 +86,13 @@ export class LogLink implements WriteOwner {
     return this.#state === State.Open;
   }
   get unsentBytes(): number {
-    return this.payload.byteCount + (this.#out?.pendingBytes ?? 0);
+    return this.#main.unsentBytes;
+  }
+  get sentBytes(): number {
+    return this.#main.sentBytes;
+  }
+  get bulk(): LogLane | undefined {
+    return this.#lanes[1];
   }
 
   /** Connects, and reconnects until `close`. */
@@ -99,7 +108,7 @@ export class LogLink implements WriteOwner {
   }
   async close(): Promise<void> {
     this.#state = State.Closed;
-    this.#connection?.close();
+    for (const lane of this.#lanes) lane.close();
     this.#endPause?.();
     await this.#finished;
   }
@@ -107,9 +116,8 @@ export class LogLink implements WriteOwner {
   reset(reason: string): void {
     if (this.#state !== State.Open) return;
     this.#state = State.Connecting;
-    this.payload.clear();
     this.#logger.info("replication link to {peer} reset: {reason}", { peer: formatAddress(this.address), reason });
-    this.#connection!.close();
+    for (const lane of this.#lanes) lane.close();
   }
 
   endMessage(): void {
@@ -118,63 +126,58 @@ export class LogLink implements WriteOwner {
   /** To be called at the end of each tick in which something was sent. */
   flush(): void {
     if (this.#state !== State.Open) return;
-    const out = this.#out!;
-    const { now } = this.#parts.tick;
-    if (out.pendingBytes === 0 || this.sentBytes !== this.#notedBytes || this.#owner.isPaused?.()) {
-      this.#movedAt = now;
-      this.#notedBytes = this.sentBytes;
-    } else if (now - this.#movedAt > STUCK_TIMEOUTS * this.#timeoutMs) {
-      return this.reset(`it accepted none of ${out.pendingBytes} bytes for ${Math.round(now - this.#movedAt)} ms`);
+    const isPaused = this.#owner.isPaused?.() === true;
+    for (const lane of this.#lanes) {
+      const stuckMs = lane.stuckMs(isPaused);
+      if (stuckMs > STUCK_TIMEOUTS * this.#timeoutMs) {
+        return this.reset(`it accepted none of ${lane.unsentBytes} bytes for ${Math.round(stuckMs)} ms`);
+      }
+      if (this.#owner.compresses?.()) lane.payload.startCompressing();
+      lane.flush();
     }
-    if (this.#owner.compresses?.()) this.payload.startCompressing();
-    this.payload.moveTo(out);
-    out.flush();
   }
 
   async #run(): Promise<void> {
     while (this.#state !== State.Closed) {
-      try {
-        this.#connection = await this.#parts.transport.connect(this.address, Math.min(this.#timeoutMs, CONNECT_MS_MAX));
-      } catch (error) {
-        if (this.#isClosed) return;
-        this.#logger.debug("no replication link to {peer}: {reason}", {
-          peer: formatAddress(this.address),
-          reason: messageOf(error),
-        });
-        this.#owner.onRefused();
-        await this.#pause(this.#backOff.next());
+      const lanes = this.#wantedLanes;
+      const timeoutMs = Math.min(this.#timeoutMs, CONNECT_MS_MAX);
+      const results = await Promise.allSettled(lanes.map(() => this.#parts.transport.connect(this.address, timeoutMs)));
+      const connections = results.flatMap((result) => result.status === "fulfilled" ? [result.value] : []);
+      const failure = results.find((result) => result.status === "rejected");
+      if (failure === undefined && !this.#isClosed && lanes.length === this.#wantedLanes.length) {
+        await this.#serve(lanes, connections);
         continue;
       }
-      if (!this.#isClosed) await this.#serve(this.#connection);
-      this.#connection.close();
+      for (const connection of connections) connection.close();
+      if (this.#isClosed || failure === undefined) continue;
+      this.#logger.debug("no replication link to {peer}: {reason}", {
+        peer: formatAddress(this.address),
+        reason: messageOf(failure.reason),
+      });
+      if (connections.length === 0) this.#owner.onRefused();
+      await this.#pause(this.#backOff.next());
     }
+  }
+  get #wantedLanes(): readonly LogLane[] {
+    return this.#owner.separatesBulk?.() ? [this.#main, this.#bulk] : [this.#main];
   }
   get #isClosed(): boolean {
     return this.#state === State.Closed;
   }
 
-  /** Returns when the connection has ended. A killed process then refuses the next one at once. */
-  async #serve(connection: Connection): Promise<void> {
-    const { tick, backpressure, clock } = this.#parts;
-    const out = this.#out = new WriteBuffer(connection, tick, backpressure.requests, this, FREE_BYTES);
-    this.payload.clear();
+  /** Returns when a connection has ended. A killed process then refuses the next one at once. */
+  async #serve(lanes: readonly LogLane[], connections: readonly Connection[]): Promise<void> {
+    const { tick, clock } = this.#parts;
+    this.#lanes = lanes;
     tick.begin();
+    const ends = lanes.map((lane, i) => lane.open(connections[i]!));
     this.#state = State.Open;
-    this.openedAt = this.#movedAt = clock.now();
-    this.#owner.sendHandshake(this.payload);
-    this.payload.moveTo(out);
+    this.openedAt = clock.now();
+    this.#owner.sendHandshake(this.payload, this.bulk?.payload);
+    for (const lane of lanes) lane.sendHandshake();
     this.#owner.onOpen();
-    out.scheduleFlush();
-    const ignored = new Uint8Array(64);
-    try {
-      // The other side sends nothing.
-      while (await connection.read(ignored) !== null);
-    } catch {
-      // A read error also means that the connection has ended.
-    }
-    out.close();
-    this.#out = undefined;
-    this.payload.endConnection();
+    await Promise.race(ends);
+    for (const lane of lanes) lane.end();
     if (!this.#isClosed) this.#state = State.Connecting;
     // A connection that is accepted and closed at once must not be retried in a loop.
     if (clock.now() - this.openedAt > RETRY_MS_MAX) this.#backOff.reset();
@@ -191,14 +194,5 @@ export class LogLink implements WriteOwner {
       };
     });
     this.#endPause = undefined;
-  }
-
-  onSent(count: number): void {
-    this.sentBytes += count;
-  }
-  onDrained(): void {}
-  onWriteError(): void {
-    assert(this.#connection !== undefined, "only a connection fails to write");
-    this.#connection.close();
   }
 }

@@ -75,6 +75,7 @@ const nodes: readonly RunningLogs[] = IDS.map((id) =>
       sendPause: () => {},
       sendHeartbeat: (to, heartbeat) => void waiting.push(() => nodes[to]!.input.onHeartbeat(id, heartbeat)),
       unsentBytes: () => 0,
+      unsentBulkBytes: () => 0,
       sentBytes: () => 0,
     },
     datastore: { isServing: true, restarts: 0 },

@@ -96,6 +96,7 @@ export class LogCluster implements Disposable {
         sendPause: (to, ms) => deliver(to, () => this.nodes[to]!.input.onPause(id, ms)),
         sendHeartbeat: (to, heartbeat) => deliver(to, () => this.nodes[to]!.input.onHeartbeat(id, heartbeat)),
         unsentBytes: () => 0,
+        unsentBulkBytes: () => 0,
         sentBytes: () => 0,
       },
       datastore: { isServing: true, restarts: 0, disk: this.disks[id] },

@@ -99,6 +99,7 @@ export class RandomMessages {
       hasRollback: this.flag(),
       lacksLaterCommands: this.optional(() => this.flag()),
       addressee: undefined,
+      isBulk: this.optional(() => this.flag()),
       admission: undefined,
       groupRequests: this.list(() => ({ group: group(), isTogether: this.flag() })),
       regrouping: { wanted: undefined },
@@ -133,7 +134,7 @@ export class RandomMessages {
     };
   }
   nodeMessage(): NodeMessage {
-    if (this.flag() && this.flag()) return { type: "leave" };
+    if (this.flag() && this.flag()) return { type: this.flag() ? "leave" : "idle" };
     if (this.flag()) return { type: "pause", ms: this.integer() };
     if (this.flag()) {
       return {
@@ -487,6 +488,12 @@ export class RandomMessages {
     barrier: () => ({ type: "barrier", epoch: this.integer(), number: this.integer() }),
     lease: () => ({ type: "lease", epoch: this.integer(), number: this.integer(), ms: this.integer() }),
     leased: () => ({ type: "leased", epoch: this.integer(), number: this.integer(), ms: this.integer() }),
+    receipt: () => ({
+      type: "receipt",
+      datacenter: this.integer(),
+      epoch: this.integer(),
+      version: this.list(() => this.entryId()),
+    }),
     barrierEnd: () => ({
       type: "barrierEnd",
       epoch: this.integer(),

@@ -9,6 +9,8 @@ import type { Staging } from "./staged_values.ts";
  * both nodes call `PeerInput.opened` before anything is sent or received on the new connection. Messages that were
  * still in flight on the old connection are lost or dropped.
  *
+ * Between datacenters, *bulk* messages (`isBulk`) keep their order only among themselves.
+ *
  * A peer is known by the number that this node gave it.
  */
 export interface RunningLogsLinks {
@@ -19,8 +21,10 @@ export interface RunningLogsLinks {
   reset?(peer: number, reason: string): void;
   /** Tells the peer that this node may be silent for `ms`, or with 0, that the pause is over. */
   sendPause(peer: number, ms: number): void;
-  /** Bytes queued for this peer. */
+  /** Bytes that the next message to this peer would wait for. */
   unsentBytes(peer: number): number;
+  /** The same for a bulk message. */
+  unsentBulkBytes(peer: number): number;
   /** Bytes written to this peer's connections since startup. */
   sentBytes(peer: number): number;
   /** See `StagedValues.stage`. Without it, entries carry their values. */

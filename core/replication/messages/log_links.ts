@@ -6,7 +6,8 @@
  *                                                         <-----
  *
  * Each node sends over its own outbound connection. Every connection begins with a handshake that names both nodes,
- * and supersedes the previous connection: anything that still arrives on the old connection is dropped.
+ * and supersedes the previous connection: anything that still arrives on the old connection is dropped. Between
+ * datacenters, a second connection with the same handshake carries the bulk traffic: entries, and large values.
  *
  * A tick ends in this order: the logs prepare their messages, the datastore commits, the messages are sent, and then
  * the replies to clients. So nothing is promised or acknowledged that a crash could undo, and an entry is in flight
@@ -30,7 +31,8 @@ import {
   writeNodeMessage,
   writeValueMessage,
 } from "./message_codec.ts";
-import type { Heartbeat, Message, NodeMessage, Progress } from "./messages.ts";
+import { BulkWatch, IDLE_MS } from "./bulk_watch.ts";
+import { type Heartbeat, isBulk, type Message, type NodeMessage, type Progress } from "./messages.ts";
 import { Dependencies, DEPENDENCY_MS } from "./dependencies.ts";
 import { ALL_NODES, type Packet } from "./packets.ts";
 import { StagedValues, type StagedValuesParts, type Staging } from "./staged_values.ts";
@@ -58,18 +60,23 @@ const handshakeCodec = struct<LogHandshake>({
   announcement,
 });
 
-/** The connection to another node (net/log_link.ts). */
-export interface PeerLink {
-  readonly isOpen: boolean;
-  /** When the connection was opened, monotonic ms. */
-  readonly openedAt: number;
+/** One connection of a `PeerLink`. */
+export interface Lane {
   readonly unsentBytes: number;
-  /** Total bytes sent, across reconnections. */
-  readonly sentBytes: number;
   /** The buffer that the next `flush` sends. Write to it only while the link is open. */
   readonly payload: ByteWriter;
   /** Call after each message, to mark a point where the payload may be split. */
   endMessage(): void;
+}
+/** The connection to another node (net/log_link.ts). */
+export interface PeerLink extends Lane {
+  readonly isOpen: boolean;
+  /** When the connection was opened, monotonic ms. */
+  readonly openedAt: number;
+  /** Total bytes sent, across reconnections. */
+  readonly sentBytes: number;
+  /** Undefined if bulk traffic shares the connection. */
+  readonly bulk?: Lane | undefined;
   flush(): void;
   reset(reason: string): void;
 }
@@ -89,7 +96,9 @@ export interface PeerObserver extends MessageReceiver {
 export interface LogLinksParts {
   readonly clock: Pick<Clock, "now" | "after">;
   readonly tick: Pick<Tick, "scheduleFirst">;
-  readonly staging: Omit<StagedValuesParts, "clock" | "send" | "idOf" | "peerOf"> & Omit<SteppedRepliesParts, "send">;
+  readonly staging:
+    & Omit<StagedValuesParts, "clock" | "send" | "idOf" | "peerOf">
+    & Pick<SteppedRepliesParts, "bytesMax">;
   /** Returns this node's handshake. */
   handshake(): Omit<LogHandshake, "connection">;
   /** Writes this tick's changes to disk. Returns false if they are still pending. */
@@ -161,7 +170,12 @@ class PeerState {
   handshake: LogHandshake | undefined;
   /** The handshake of its last inbound connection, which may have ended. */
   lastHandshake: LogHandshake | undefined;
-  input: object | undefined;
+  /** Those of the current connection: one, or two with bulk traffic. */
+  inputs: readonly object[] = [];
+  /** Set if the current inbound connection has a second one for bulk traffic. */
+  bulkWatch: BulkWatch | undefined;
+  /** When the outbound connection for bulk traffic was last used. */
+  bulkUsedAt = 0;
   /** True if the peer is in another datacenter. */
   isRemote = false;
   /** True if a message was written to the peer in this tick. */
@@ -218,7 +232,11 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       idOf: (peer) => this.idOf(peer),
       peerOf: (id) => this.#numbers.values().find((peer) => this.idOf(peer) === id && this.hasLink(peer)),
     });
-    this.stepped = new SteppedReplies({ ...parts.staging, send: (peer, message) => this.#sendValue(peer, message) });
+    this.stepped = new SteppedReplies({
+      ...parts.staging,
+      send: (peer, message) => this.#sendValue(peer, message),
+      canOvertake: (peer) => this.#peers[peer]!.link?.bulk !== undefined,
+    });
   }
 
   /** Returns the peer number for a location (datacenter, rack and tokens). Numbers never change. */
@@ -300,9 +318,17 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     this.scheduleFlush();
     if (peer.dependenciesVersion !== this.dependencies.version && !peer.isRemote) this.#writeDependencies(peer, link);
     if (peer.preamble !== this.#preamble) {
-      writeNodeMessage({ type: "state", text: peer.preamble = this.#preamble! }, link.payload);
+      const message = { type: "state", text: peer.preamble = this.#preamble! } as const;
+      for (const lane of [link, link.bulk]) if (lane !== undefined) writeNodeMessage(message, lane.payload);
+    }
+    if (link.bulk !== undefined && this.#parts.clock.now() - peer.bulkUsedAt > IDLE_MS) {
+      writeNodeMessage({ type: "idle" }, this.#useBulk(peer, link).payload);
     }
     return link;
+  }
+  #useBulk(peer: PeerState, link: PeerLink): Lane {
+    peer.bulkUsedAt = this.#parts.clock.now();
+    return link.bulk ?? link;
   }
   /** Sends a message of the cluster's state to all peers, ahead of anything else, also on each later connection. */
   setPreamble(text: string): void {
@@ -353,10 +379,12 @@ export class LogLinks implements RunningLogsLinks, Flushable {
     if (link === undefined) return;
     if (state.isRemote) this.#writeRemoteDependencies(state, link, message.type);
     if (message.type === "reply" && this.stepped.take(peer, replicaSet, message)) return;
-    const values = this.staged.isEmpty ? undefined : this.staged.heldBy(peer);
-    if (values === undefined || values.length === 0) writeMessage(replicaSet, message, link.payload);
-    else this.#writeCut(replicaSet, message, values, link.payload);
-    link.endMessage();
+    const lane = state.isRemote && isBulk(message) ? this.#useBulk(state, link) : link;
+    // The peer could be told to release a value before a bulk message that refers to it arrives.
+    const values = this.staged.isEmpty || lane !== link ? undefined : this.staged.heldBy(peer);
+    if (values === undefined || values.length === 0) writeMessage(replicaSet, message, lane.payload);
+    else this.#writeCut(replicaSet, message, values, lane.payload);
+    lane.endMessage();
   }
   /** All followers get the same `append`, which is compared with the values only once. */
   #writeCut(replicaSet: number, message: Message, values: readonly ValueBytes[], out: ByteWriter): void {
@@ -370,10 +398,13 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
   /** These messages reveal nothing of this node's replicas. */
   #sendValue(peer: number, message: ValueMessage): boolean {
-    const link = this.#use(this.#peers[peer]!);
+    const state = this.#peers[peer]!;
+    const link = this.#use(state);
     if (link === undefined) return false;
-    writeValueMessage(message, link.payload);
-    link.endMessage();
+    const hasBytes = (message.type === "part" || message.type === "replyPart") && message.bytes.end > 0;
+    const lane = hasBytes ? this.#useBulk(state, link) : link;
+    writeValueMessage(message, lane.payload);
+    lane.endMessage();
     return true;
   }
   /** Returns false if there is no connection. */
@@ -416,16 +447,22 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   unsentBytes(peer: number): number {
     return this.#peers[peer]!.link?.unsentBytes ?? 0;
   }
+  unsentBulkBytes(peer: number): number {
+    return this.#peers[peer]!.link?.bulk?.unsentBytes ?? this.unsentBytes(peer);
+  }
   sentBytes(peer: number): number {
     return this.#peers[peer]!.link?.sentBytes ?? 0;
   }
 
   // ---- Events of the connection to a node
-  sendHandshake(out: ByteWriter, peer?: number): void {
+  sendHandshake(out: ByteWriter, peer?: number, bulk?: ByteWriter): void {
     const own = this.#parts.handshake();
     const stored = this.isUnwritten ? this.#committed ?? own.announcement : own.announcement;
-    const announcement = { ...stored, addressee: this.#peers[peer ?? -1]?.location };
-    handshakeCodec.write({ ...own, announcement, connection: ++this.#connections }, out);
+    const [addressee, connection] = [this.#peers[peer ?? -1]?.location, ++this.#connections];
+    const write = (out: ByteWriter, isBulk: boolean | undefined) =>
+      handshakeCodec.write({ ...own, announcement: { ...stored, addressee, isBulk }, connection }, out);
+    write(out, bulk && false);
+    if (bulk !== undefined) write(bulk, true);
   }
   opened(peer: number): void {
     this.#peers[peer]!.announced = undefined;
@@ -458,17 +495,22 @@ export class LogLinks implements RunningLogsLinks, Flushable {
       return new HandshakeRefusal("it has the rack and the tokens of this node");
     }
     const number = this.numberOf(handshake.location);
-    const verdict = this.#parts.admits?.(number, handshake);
-    if (verdict instanceof HandshakeRefusal) return verdict;
     const peer = this.#peers[number]!;
     const last = peer.handshake;
+    if (last !== undefined && areOfOneLink(last, handshake)) {
+      peer.inputs = [...peer.inputs, input];
+      return peer;
+    }
+    const verdict = this.#parts.admits?.(number, handshake);
+    if (verdict instanceof HandshakeRefusal) return verdict;
     // A process that had started on a fast clock seems later than its successor, and its connection can outlive it.
     const hasEnded = last?.startedAt !== handshake.startedAt && this.#parts.clock.now() - peer.heardAt > ENDED_MS;
     if (verdict === undefined && last !== undefined && !hasEnded && isLater(last, handshake)) {
       return new HandshakeRefusal("the same node has a later connection");
     }
     peer.handshake = peer.lastHandshake = handshake;
-    peer.input = input;
+    peer.inputs = [input];
+    peer.bulkWatch = handshake.announcement.isBulk === undefined ? undefined : new BulkWatch();
     peer.isRemote = handshake.address.datacenter !== this.#parts.handshake().address.datacenter;
     peer.heardAt = this.#parts.clock.now();
     this.staged.opened(number);
@@ -480,7 +522,8 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   /** Drops anything that still arrives on the peer's current connection. */
   dismiss(peer: number): void {
     const state = this.#peers[peer]!;
-    state.input = state.handshake = undefined;
+    state.inputs = [];
+    state.handshake = undefined;
   }
   /**
    * True if reads keep the timers from firing. On a slow machine, more has always arrived by the next read, and the
@@ -503,6 +546,10 @@ export class LogLinks implements RunningLogsLinks, Flushable {
   }
 }
 
+function areOfOneLink(a: LogHandshake, b: LogHandshake): boolean {
+  return a.startedAt === b.startedAt && a.connection === b.connection &&
+    a.announcement.isBulk !== b.announcement.isBulk;
+}
 function isLater(a: LogHandshake, b: LogHandshake): boolean {
   return a.startedAt === b.startedAt ? a.connection > b.connection : a.startedAt > b.startedAt;
 }
@@ -511,6 +558,7 @@ function isLater(a: LogHandshake, b: LogHandshake): boolean {
 export class LogInput {
   readonly #links: LogLinks;
   #sender: PeerState | undefined;
+  #isBulk = false;
   #decompressor: PayloadDecompressor | undefined;
   /** Bytes received since the last pause. */
   #byteCount = 0;
@@ -529,12 +577,18 @@ export class LogInput {
   receive(bytes: Uint8Array, start: number, end: number): string | undefined {
     try {
       if (this.#sender === undefined) {
-        const sender = this.#links.accept(handshakeCodec.read(new BinaryReader(bytes, start, end)), this);
+        const handshake = handshakeCodec.read(new BinaryReader(bytes, start, end));
+        const sender = this.#links.accept(handshake, this);
+        this.#isBulk = handshake.announcement.isBulk === true;
         return sender instanceof HandshakeRefusal ? sender.reason : void (this.#sender = sender);
       }
-      if (this.#sender.input !== this) return "the same node has a new connection";
+      if (!this.#isCurrent) return "the same node has a new connection";
       this.#byteCount += end - start;
       this.#links.heard(this.#sender);
+      if (this.#isBulk) this.#onBulk(this.#sender);
+      else if (this.#sender.bulkWatch?.isStuck(this.#sender.heardAt)) {
+        return "its connection for bulk traffic is silent";
+      }
       this.#links.scheduleFlush();
       const begunAt = this.#sender.isRemote ? this.#clock.now() : undefined;
       if (isCompressed(bytes, start, end)) {
@@ -559,7 +613,16 @@ export class LogInput {
   readonly hasLargeReply = hasLargeReply;
   /** Called when more of an incomplete payload has arrived. */
   receivePart(): void {
-    if (this.#sender?.input === this) this.#links.heardPart(this.#sender);
+    if (!this.#isCurrent) return;
+    if (this.#isBulk) this.#onBulk(this.#sender!);
+    else this.#links.heardPart(this.#sender!);
+  }
+  #onBulk({ bulkWatch, location, observer }: PeerState): void {
+    bulkWatch!.onBulk();
+    if (this.#links.stepped.isReceiving(this.#links.numberOf(location))) observer.heardReplyPart?.();
+  }
+  get #isCurrent(): boolean {
+    return this.#sender?.inputs.includes(this) === true;
   }
   /** Called after each read. If it returns a promise, the next read waits for it. */
   pause(): Promise<void> | undefined {
@@ -575,8 +638,9 @@ export class LogInput {
   close(): void {
     this.#decompressor?.close();
     this.#decompressor = undefined;
-    if (this.#sender?.input !== this) return;
-    this.#sender.input = undefined;
-    this.#sender.handshake = undefined;
+    if (!this.#isCurrent) return;
+    const sender = this.#sender!;
+    sender.inputs = sender.inputs.filter((input) => input !== this);
+    if (sender.inputs.length === 0) sender.handshake = undefined;
   }
 }

@@ -146,6 +146,7 @@ const nodeMessage: UnionCodec<WrittenNodeMessage> = union<WrittenNodeMessage>({
   dependencies: { dependencies, precedeReply: added(flag) },
   value: { message: valueMessage },
   state: { text },
+  idle: {},
 });
 
 function toWritten(value: NodeMessage): WrittenNodeMessage {
@@ -312,6 +313,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   reads: { keys: byteString },
   lease: { epoch: integer, number: integer, ms: integer },
   leased: { epoch: integer, number: integer, ms: integer },
+  receipt: { datacenter: integer, epoch: integer, version: list(entryId) },
 });
 
 /** Appends a message to the payload in `out`. */

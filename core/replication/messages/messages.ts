@@ -195,6 +195,8 @@ export type NodeMessage =
   | { readonly type: "announcement"; readonly value: Announcement }
   /** An announcement that leaves out the cluster configurations which the previous announcement already contained. */
   | { readonly type: "abridged" } & Abridged
+  /** Shows that an idle connection for bulk traffic still works (log_links.ts). */
+  | { readonly type: "idle" }
   /** An operator wants the receiver to leave the ring. */
   | { readonly type: "leave" }
   /** The receiver's link to the node at `location` has reached the sender instead. */
@@ -495,6 +497,13 @@ export type Message =
     /** A majority of the sender's racks has these entries. */
     readonly isCommitted: boolean;
   }
+  /** From a primary that forwards the receiver's entries to `datacenter`: the last `pull` of that one's majority. */
+  | {
+    readonly type: "receipt";
+    readonly datacenter: number;
+    readonly epoch: number;
+    readonly version: readonly EntryId[];
+  }
   /** Asks another datacenter's primary which entries it has (read_barriers.ts). `epoch` is the sender's. */
   | { readonly type: "barrier"; readonly epoch: number; readonly number: number }
   /** The answer, with the same `epoch` and `number`. `version` has every write that was acknowledged by then. */
@@ -583,3 +592,8 @@ export type Outcome =
   | { readonly type: "queued" }
   /** Not executed: one of the keys has another home, or is moving. The rule has reached the coordinator by now. */
   | { readonly type: "notAtHome" };
+
+/** True for the messages that others may overtake on the way to another datacenter. They keep their own order. */
+export function isBulk({ type }: Message): boolean {
+  return type === "pulled" || type === "copied";
+}

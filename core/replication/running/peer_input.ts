@@ -1,5 +1,5 @@
 /** Passes the messages and connection events of peers to the logs, and to the table of health. */
-import type { Heartbeat, Message } from "../messages/messages.ts";
+import { type Heartbeat, isBulk, type Message } from "../messages/messages.ts";
 import type { Contacts } from "../health/contacts.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import type { LogHost } from "./log_host.ts";
@@ -113,7 +113,7 @@ export class PeerInput {
   receive(peer: number, replicaSet: number, message: Message): void {
     if (this.#loop.isStopped) return;
     this.#heard(peer);
-    this.#node.transfers.onMessage(peer);
+    if (!isBulk(message)) this.#node.transfers.onMessage(peer);
     const coordinator = this.#table.coordinatorOf(replicaSet);
     if (coordinator === undefined || coordinator.isFrozen) return;
     if (message.type === "reads") return coordinator.replica?.memory?.reads.receive(peer, message);

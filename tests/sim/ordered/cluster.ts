@@ -45,7 +45,8 @@ export class Cluster {
       return distance + random.next() * (random.next() < (isStorm ? 0.25 : 0.02) ? 20 : 1);
     };
     this.network = new Network(seed, delay, settings.hasLargeValues ? BYTES_PER_MS : Infinity);
-    this.random = this.network.random;
+    const random = this.random = this.network.random;
+    if (!settings.hasFixedDelays) this.network.bulkDelay = () => random.next() < 0.02 ? random.next() * 300 : 0;
     this.ids = Array.from({ length: datacenters * this.#nodesEach }, (_, id) => id);
     this.replicaSets = Array.from({ length: datacenters }, (_, datacenter) =>
       [0, 1].map((id) => {

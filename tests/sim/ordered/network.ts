@@ -3,7 +3,7 @@
  * and a script can hold or deliver a single message. The same seed always gives the same run.
  *
  * Links behave like TCP connections: messages keep their order, and after a lost one nothing arrives until there is a
- * new connection. What a killed process had sent still arrives. What a machine had sent when its power failed doesn't.
+ * new connection. With `bulkDelay`, bulk messages have a lane of their own. What a killed process had sent still arrives. What a machine had sent when its power failed doesn't.
  */
 import { type Random, SeededRandom } from "../../../core/system/random.ts";
 import { SimClock } from "../../support/sim_clock.ts";
@@ -18,13 +18,16 @@ export interface Process<M> {
   closed(peer: number): void;
 }
 
-/** One direction of a connection. */
-interface Link {
-  /** Grows with each new connection: messages of older ones are lost. */
-  generation: number;
+interface Lane {
   lastArrival: number;
   /** When everything has left that was sent. */
   sentAt: number;
+}
+/** One direction of a connection. */
+interface Link extends Lane {
+  /** Grows with each new connection: messages of older ones are lost. */
+  generation: number;
+  readonly bulk: Lane;
   /** Bytes of all messages. */
   bytes: number;
   isCut: boolean;
@@ -47,6 +50,8 @@ export class Network<M> {
   onEvent: ((text: string, message?: M) => void) | undefined;
   /** Called before each timer and message of a process, which it may freeze. */
   beforeStep: ((node: number) => void) | undefined;
+  /** How much later than another message a bulk message arrives. */
+  bulkDelay: (() => number) | undefined;
   readonly #processes = new Map<number, Process<M>>();
   /** How often each process was started: its events from before a restart don't run. */
   readonly #generations = new Map<number, number>();
@@ -106,7 +111,7 @@ export class Network<M> {
       if (isPowerCut) link.generation++;
       else if (!link.isCut && !link.isBroken) {
         const { generation } = link;
-        const wait = Math.max(link.lastArrival, this.now) - this.now + 0.01;
+        const wait = Math.max(link.lastArrival, link.bulk.lastArrival, this.now) - this.now + 0.01;
         this.after(wait, () => {
           if (link.generation === generation && !this.isUp(node)) this.#processes.get(peer)?.closed(node);
         }, peer);
@@ -176,6 +181,7 @@ export class Network<M> {
       link.sentAt = this.now;
       // Messages on the new connection arrive after `opened`.
       link.lastArrival = this.now + 1 + this.#delay(this.random, from, to);
+      Object.assign(link.bulk, { sentAt: link.sentAt, lastArrival: link.lastArrival });
       this.after(link.lastArrival - this.now, () => {
         if (link.generation === generation) this.#processes.get(to)?.opened(from);
       }, to);
@@ -183,44 +189,47 @@ export class Network<M> {
   }
 
   /** Bytes that `from` has sent, and that the link hasn't taken. */
-  unsentBytes(from: number, to: number): number {
-    const left = this.#link(from, to).sentAt - this.now;
+  unsentBytes(from: number, to: number, isBulk = false): number {
+    const left = this.#laneOf(this.#link(from, to), isBulk).sentAt - this.now;
     return left > 0 ? left * this.#rate : 0;
   }
   sentBytes(from: number, to: number): number {
     return this.#link(from, to).bytes - this.unsentBytes(from, to);
   }
-  send(from: number, to: number, message: M, byteCount = 0): void {
+  send(from: number, to: number, message: M, byteCount = 0, isBulk = false): void {
     this.messages++;
     this.onEvent?.(`${from} > ${to}`, message);
     const link = this.#link(from, to);
     if (link.isCut) link.isBroken = true;
     if (link.isBroken || !this.isUp(to)) return;
     const { generation } = link;
-    link.bytes += byteCount;
-    link.sentAt = Math.max(link.sentAt, this.now) + byteCount / this.#rate;
-    for (let at = this.now + PART_MS; at < link.sentAt; at += PART_MS) {
+    const lane = this.#laneOf(link, isBulk);
+    if (lane === link) link.bytes += byteCount;
+    lane.sentAt = Math.max(lane.sentAt, this.now) + byteCount / this.#rate;
+    for (let at = this.now + PART_MS; lane === link && at < link.sentAt; at += PART_MS) {
       this.after(at - this.now, () => {
         if (link.generation === generation && !link.isCut) this.#processes.get(to)?.receivePart(from);
       }, to);
     }
-    link.lastArrival = Math.max(link.lastArrival + 0.001, link.sentAt + this.#delay(this.random, from, to));
+    const delay = this.#delay(this.random, from, to) + (lane === link ? 0 : this.bulkDelay!());
+    lane.lastArrival = Math.max(lane.lastArrival + 0.001, lane.sentAt + delay);
     const deliver = () => {
       if (link.generation !== generation) return;
       this.trace = (Math.imul(this.trace, 31) + from * 64 + to + Math.floor(this.now * 1000)) | 0;
       this.#processes.get(to)?.receive(from, message);
     };
-    this.after(link.lastArrival - this.now, () => link.held === undefined ? deliver() : link.held.push(deliver), to);
+    this.after(lane.lastArrival - this.now, () => link.held === undefined ? deliver() : link.held.push(deliver), to);
+  }
+  #laneOf(link: Link, isBulk: boolean): Lane {
+    return isBulk && this.bulkDelay !== undefined ? link.bulk : link;
   }
 
   #link(from: number, to: number): Link {
     const key = from * 1000 + to;
     let link = this.#links.get(key);
     if (link === undefined) {
-      this.#links.set(
-        key,
-        link = { generation: 0, lastArrival: 0, sentAt: 0, bytes: 0, isCut: false, isBroken: false },
-      );
+      const lane = { lastArrival: 0, sentAt: 0 };
+      this.#links.set(key, link = { generation: 0, ...lane, bulk: lane, bytes: 0, isCut: false, isBroken: false });
     }
     return link;
   }

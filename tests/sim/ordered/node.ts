@@ -8,7 +8,7 @@ import { Precedence } from "../../../core/pipeline/request.ts";
 import type { LogSizes } from "../../../core/replication/cluster/log_sizes.ts";
 import type { LogReplicaSet, LogTimings } from "../../../core/replication/cluster/log_types.ts";
 import { readMessages, writeMessage } from "../../../core/replication/messages/message_codec.ts";
-import type { Heartbeat, Message } from "../../../core/replication/messages/messages.ts";
+import { type Heartbeat, isBulk, type Message } from "../../../core/replication/messages/messages.ts";
 import type { LogReplica } from "../../../core/replication/replica/log_replica.ts";
 import type { LogCoordinator } from "../../../core/replication/requests/log_coordinator.ts";
 import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
@@ -100,10 +100,11 @@ export class SimNode implements Process<Packet> {
             sent = { ...sent, times: undefined, flushes: undefined };
           }
           const { message, byteCount } = transferred(sent);
-          network.send(id, to, { replicaSet, message }, byteCount);
+          network.send(id, to, { replicaSet, message }, byteCount, isBulk(sent));
         },
         sendHeartbeat: (to, heartbeat) => network.send(id, to, heartbeat),
         unsentBytes: (to) => network.unsentBytes(id, to),
+        unsentBulkBytes: (to) => network.unsentBytes(id, to, true),
         sentBytes: (to) => network.sentBytes(id, to),
         sendPause: (to, ms) => network.send(id, to, { type: "pause", ms }),
       },

@@ -18,7 +18,9 @@ class ManualLink implements PeerLink {
   readonly payload = new ByteWriter();
   readonly sent: Uint8Array[] = [];
   readonly resets: string[] = [];
+  bulk: ManualLink | undefined;
   flush(): void {
+    this.bulk?.flush();
     if (this.payload.length > 0) this.sent.push(this.payload.take());
     this.payload.clear();
   }
@@ -217,4 +219,58 @@ Deno.test("LogInput reads as much from another datacenter as it can merge in 10 
   };
   assertEquals(limitAfter(1, 30), 4096);
   assertEquals(limitAfter(2560, 1 / 128), 1280 * message.length);
+});
+
+/** A link from `a` to another datacenter. `inputs` are those of its two connections, whose handshakes have arrived. */
+function connectWithBulk(isBulkFirst = false) {
+  const [a, b] = [createNode("eu/a/0", 1, "eu"), createNode("us/b/0", 1, "us")];
+  const link = Object.assign(new ManualLink(), { bulk: new ManualLink() });
+  receive(a.links.openInput(), handshakeOf(b.links));
+  a.links.setLink(0, link);
+  const [outs, inputs] = [[new ByteWriter(), new ByteWriter()], [b.links.openInput(), b.links.openInput()]];
+  a.links.sendHandshake(outs[0]!, 0, outs[1]);
+  for (const i of isBulkFirst ? [1, 0] : [0, 1]) assertEquals(receive(inputs[i]!, outs[i]!.take()), undefined);
+  /** Returns why the connection has to end. */
+  const deliver = (i: 0 | 1) =>
+    [link, link.bulk][i]!.sent.splice(0).map((bytes) => receive(inputs[i]!, bytes)).find(Boolean);
+  return { a, b, inputs, deliver };
+}
+const pulled = { type: "pulled", epoch: 1, number: 1, entries: [] } as const;
+
+for (const isBulkFirst of [false, true]) {
+  Deno.test(`LogLinks lets other messages pass entries, whose connection is ${isBulkFirst ? "first" : "last"}`, async () => {
+    const { a, b, inputs, deliver } = connectWithBulk(isBulkFirst);
+    for (const message of [pulled, prepare, pulled]) a.links.send(0, 7, message);
+    await settled();
+    deliver(0);
+    inputs[0]!.close();
+    deliver(1);
+    assertEquals(b.events, ["0 opened", "0 is eu/a/0", "0 prepare 7", "0 pulled 7", "0 pulled 7"]);
+    inputs[1]!.close();
+    assertEquals(b.links.handshakeOf(0), undefined);
+  });
+}
+
+Deno.test("LogLinks drops the entries of a link that was replaced", async () => {
+  const { a, b, deliver } = connectWithBulk();
+  a.links.send(0, 7, pulled);
+  await settled();
+  receive(b.links.openInput(), handshakeOf(a.links));
+  assertEquals(deliver(1), "the same node has a new connection");
+});
+
+Deno.test("LogLinks ends a link whose connection for bulk traffic is silent, but not after a pause", async () => {
+  const { a, b, deliver } = connectWithBulk();
+  const beat = async (ms: number) => {
+    for (const { clock } of [a, b]) clock.advance(ms);
+    a.links.sendHeartbeat(0, HEARTBEAT);
+    await settled();
+    return deliver(0);
+  };
+  for (const ms of [60_000, ...Array(30).fill(1000)]) {
+    assertEquals([await beat(ms), deliver(1)], [undefined, undefined]);
+  }
+  let seconds = 1;
+  while (seconds < 20 && await beat(1000) === undefined) seconds++;
+  assertEquals(seconds <= 9, true, `${seconds} s`);
 });
