@@ -170,12 +170,15 @@ export class EntryLog {
     while (this.bytesBetween(after, end) > bytesMax) after = Math.ceil((after + end) / 2);
     return after;
   }
-  /** Counts the entries in `(after, end]` whose epoch passes `isCounted`. Dropped entries always count. */
-  countOf(after: number, end: number, isCounted: (epoch: number) => boolean): number {
-    const first = Math.min(end, Math.max(after, this.after));
-    let count = first - after;
-    this.#forEach(first, end, (bytes, offset) => void (isCounted(epochOf(bytes, offset)) && count++));
-    return count;
+  /** The number and size of the entries in `(after, end]` whose epoch passes `isCounted`. */
+  amountOf(after: number, end: number, isCounted: (epoch: number) => boolean): { writes: number; bytes: number } {
+    const amount = { writes: 0, bytes: 0 };
+    this.#forEach(after, end, (bytes, offset) => {
+      if (!isCounted(epochOf(bytes, offset))) return;
+      amount.writes++;
+      amount.bytes += endOfEntry(bytes, offset) - offset;
+    });
+    return amount;
   }
   /** The encoded entries that follow `after` and are contiguous in memory. The last one may cross `bytesMax`. */
   rangeAfter(after: number, bytesMax: number): EntryRange {

@@ -1,23 +1,69 @@
 /**
- * Counts the writes of this datacenter that another datacenter hasn't received. Each entry is read once when it is new,
- * and once when the other datacenter has it.
+ * Measures the entries of one datacenter, the *origin*, that another one hasn't received. They arrive there in the order
+ * of this log, so the first that is missing divides it. Each entry is read at most a few times.
  */
+import type { EntryId } from "../../../effects/effect.ts";
+import { datacenterOf } from "../../cluster/epochs.ts";
 import type { EntryLog } from "../../log/entry_log.ts";
 
-export class BacklogCounter {
-  /** `#count` covers the entries in `(#after, #end]`. */
-  #after = 0;
-  #end = 0;
-  #count = 0;
+/** One call of `advance` reads at most this many entries. */
+const STEP_ENTRIES = 20_000;
 
-  /** Returns how many entries following `after` originated in this datacenter. Dropped entries always count. */
-  count(log: Pick<EntryLog, "end" | "countOf">, after: number, isOwn: (epoch: number) => boolean): number {
-    const isContinued = after >= this.#after && after <= this.#end && this.#end <= log.end;
-    if (isContinued) {
-      this.#count += log.countOf(this.#end, log.end, isOwn) - log.countOf(this.#after, after, isOwn);
-    } else this.#count = log.countOf(after, log.end, isOwn);
-    this.#after = after;
-    this.#end = log.end;
-    return this.#count = Math.max(0, this.#count);
+export interface Amount {
+  readonly writes: number;
+  readonly bytes: number;
+}
+
+type Log = Pick<EntryLog, "after" | "oldest" | "end" | "headAt" | "amountOf" | "backlogBytes">;
+
+export class BacklogCounter {
+  /** The receiver has the origin's entries up to this position. */
+  after = 0;
+  readonly #log: Log;
+  readonly #origin: number;
+  /** Dropped entries aren't read to count them: they are assumed to be those of this datacenter. */
+  readonly #countsDropped: boolean;
+  #counted = { after: 0, end: 0, writes: 0, bytes: 0 };
+
+  constructor(log: Log, origin: number, isOwn: boolean) {
+    this.#log = log;
+    this.#origin = origin;
+    this.#countsDropped = isOwn;
+  }
+
+  /** Moves `after` to the first missing entry, which is known to follow the position `floor`. */
+  advance(floor: number, isReceived: (id: EntryId) => boolean): void {
+    const log = this.#log;
+    this.after = Math.max(this.after, floor);
+    if (this.after < log.oldest) return;
+    for (const end = Math.min(log.end, this.after + STEP_ENTRIES); this.after < end; this.after++) {
+      const { id } = log.headAt(this.after + 1);
+      if (datacenterOf(id.epoch) === this.#origin && !isReceived(id)) return;
+    }
+  }
+  /** The origin's entries that follow `after`. */
+  count(): Amount {
+    const amount = this.#recount();
+    this.#counted = { after: this.after, end: this.#log.end, ...amount };
+    return amount;
+  }
+  #recount(): Amount {
+    const [{ after }, { after: inMemory, end }, last] = [this, this.#log, this.#counted];
+    const hasLeftArchive = last.after < inMemory && after >= inMemory;
+    if (after >= last.end || hasLeftArchive) return this.#measure(after, end);
+    const share = (after - last.after) / (last.end - last.after);
+    const gone = after >= inMemory
+      ? this.#measure(last.after, after)
+      : { writes: Math.floor(share * last.writes), bytes: Math.floor(share * last.bytes) };
+    const added = this.#measure(last.end, end);
+    const sumOf = (field: keyof Amount) => Math.max(0, last[field] - gone[field]) + added[field];
+    return { writes: sumOf("writes"), bytes: sumOf("bytes") };
+  }
+  #measure(after: number, end: number): Amount {
+    const log = this.#log;
+    const first = Math.min(end, Math.max(after, log.after));
+    const { writes, bytes } = log.amountOf(first, end, (epoch) => datacenterOf(epoch) === this.#origin);
+    if (first === after || !this.#countsDropped) return { writes, bytes };
+    return { writes: writes + first - after, bytes: bytes + log.backlogBytes(after) - log.backlogBytes(first) };
   }
 }

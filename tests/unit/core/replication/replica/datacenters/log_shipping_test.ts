@@ -2,6 +2,8 @@ import { assert, assertEquals } from "@std/assert";
 import { LogShipping } from "../../../../../../core/replication/replica/datacenters/log_shipping.ts";
 import { A, B, C, effectOf, epochOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
 
+const LARGE = `A1 SET k ${"x".repeat(2 ** 14)}`;
+
 function setUp(logged: readonly string[] = [], datacenterCount = 2) {
   const replica = new TestReplica(A, datacenterCount);
   const settled: string[] = [];
@@ -13,8 +15,9 @@ function setUp(logged: readonly string[] = [], datacenterCount = 2) {
     shipping.onPull(peer, { type: "pull", epoch: epochOf(epoch), number, version: idsOf(version), isCommitted });
   /** Takes the sent messages. Each is a list of entries, or of values. */
   const sent = () =>
-    replica.sent.splice(0).map(({ message }) => {
+    replica.sent.splice(0).map(({ peer, message }) => {
       if (message.type === "copied") return `${message.isLast ? "last " : ""}copy: ${textsOf(message.copies)}`;
+      if (message.type === "receipt") return `receipt of ${"ABC"[message.datacenter]} for ${peer}`;
       assert(message.type === "pulled");
       return message.entries.map(({ effects }) => textsOf(effects)).join(", ");
     });
@@ -25,7 +28,7 @@ function setUp(logged: readonly string[] = [], datacenterCount = 2) {
   }
   function forward(afterMs = 0): string[] {
     replica.advance(afterMs);
-    shipping.forward();
+    shipping.tick();
     return sent();
   }
   return { replica, shipping, settled, pull, flush, forward };
@@ -82,11 +85,11 @@ Deno.test("LogShipping.remove() and clear() end shipments", () => {
 });
 
 Deno.test("LogShipping.flush() sends a backlog in portions, with a pause for clients between them", () => {
-  const { replica, shipping, pull, flush } = setUp(Array(3).fill(`A1 SET k ${"x".repeat(2 ** 14)}`));
+  const { replica, shipping, pull, flush } = setUp(Array(11).fill(LARGE));
   pull();
   pull("", { peer: 11 });
-  for (const flushes of [1, 2, 2]) {
-    assertEquals(flush().length, 2);
+  for (const [count, flushes] of [[8, 1], [8, 2], [6, 2]]) {
+    assertEquals(flush().length, count);
     replica.advance(1);
     assertEquals(replica.flushes, flushes);
   }
@@ -98,18 +101,20 @@ Deno.test("LogShipping.flush() sends a backlog in portions, with a pause for cli
 });
 
 Deno.test("LogShipping.flush() skips a limited number of entries at a time, and none that were acknowledged", () => {
-  const { pull, flush } = setUp([...Array(1100).fill("A1"), ...Array(1100).fill("B1"), "A1 SET a"]);
-  pull("A1:1100");
+  const { pull, flush } = setUp([...Array(4400).fill("A1"), ...Array(4400).fill("B1"), "A1 SET a"]);
+  pull("A1:4400");
   assertEquals([flush(), flush()], [[], ["SET a"]]);
 });
 
-Deno.test("LogShipping.flush() waits while the link has over 16 MB to send", () => {
-  const { replica, pull, flush } = setUp(["A1 SET a"]);
+Deno.test("LogShipping.flush() sends only its share on a full link, and more for each acknowledgement", () => {
+  const { replica, pull, flush } = setUp(Array(20).fill(LARGE));
   pull();
-  replica.node.unsentBytes = 16 * 2 ** 20 + 1;
-  assertEquals(flush(), []);
+  replica.node.unsentBytes = 2 ** 20 + 1;
+  assertEquals([flush().length, flush().length, flush().length], [4, 4, 0]);
+  pull("A1:2");
+  assertEquals([flush().length, flush().length], [2, 0]);
   replica.node.unsentBytes--;
-  assertEquals(flush(), ["SET a"]);
+  assertEquals(flush().length, 4);
 });
 
 Deno.test("LogShipping.flush() without a majority sends only degraded epochs, until they are declared final", () => {
@@ -209,28 +214,72 @@ Deno.test("LogShipping.flush() sends all keys to a datacenter that has lost its 
   replica.advance(1);
   assertEquals(replica.flushes, 1);
   assertEquals([flush(5), flush(5)], [["last copy: "], []]);
+  pull("B1:1 C1:1", { epoch: "B2" });
   assertEquals(shipping.sharedWith(B), 2);
 });
 
 // ---- Forwarding
-Deno.test("LogShipping.forward() sends a third datacenter's entries once they have been missing for a second", () => {
+Deno.test("LogShipping.tick() sends a third datacenter's entries once they have been missing for a second", () => {
   const { replica, pull, forward } = setUp(["C1 SET a", "C1 SET b", "A1 SET own", "B1 SET theirs"], 3);
-  pull("C1:1");
+  pull("A1:3 C1:1");
   assertEquals(forward(), []);
   replica.add("C1 SET c");
   assertEquals([forward(999), forward(1), forward(999), forward(1), forward(1000)], [[], ["SET b"], [], ["SET c"], []]);
 });
 
-Deno.test("LogShipping.forward() returns entries that a datacenter has lost, when the link has room", () => {
-  const { replica, pull, forward } = setUp(["B1 SET a"]);
+Deno.test("LogShipping.tick() returns entries that a datacenter has lost", () => {
+  const { pull, forward } = setUp(["B1 SET a"]);
   pull("", { epoch: "B2" });
-  replica.node.unsentBytes = Infinity;
-  assertEquals([forward(), forward(1000)], [[], []]);
-  replica.node.unsentBytes = 0;
-  assertEquals(forward(), ["SET a"]);
+  assertEquals([forward(), forward(1000)], [[], ["SET a"]]);
 });
 
-Deno.test("LogShipping.forward() waits a second again in a new epoch, however long ago the last one was", () => {
+Deno.test("LogShipping.flush() continues to forward, without waiting for a heartbeat", () => {
+  const { replica, pull, forward, flush } = setUp(Array(6).fill(LARGE.replace("A1", "C1")), 3);
+  pull();
+  assertEquals([forward().length, forward(1000).length, flush(1).length, replica.flushes], [0, 4, 2, 1]);
+});
+
+Deno.test("LogShipping.tick() forwards nothing while the entries arrive from their origin, however late", () => {
+  const { pull, forward } = setUp(["C1 SET a", "C1 SET b", "C1 SET c"], 3);
+  pull();
+  forward();
+  for (const position of [1, 2]) {
+    pull(`C1:${position}`);
+    assertEquals(forward(900), []);
+  }
+  assertEquals(forward(100), ["SET c"]);
+});
+
+Deno.test("LogShipping.tick() passes each acknowledgement on to the origin of what it forwards", () => {
+  const { pull, forward } = setUp(["C1 SET a"], 3);
+  pull();
+  pull("C1:1", { peer: 20, epoch: "C1" });
+  assertEquals([forward(), forward(1000), forward()], [[], ["SET a", "receipt of B for 20"], []]);
+  pull("C1:1");
+  assertEquals([forward(), forward()], [["receipt of B for 20"], []]);
+  pull("C1:2");
+  assertEquals(forward(), []);
+});
+
+Deno.test("LogShipping.onReceipt() counts like an acknowledgement, but not against the primary that is up", () => {
+  const { shipping, pull, forward } = setUp(["A1 SET a", "A1 SET b"], 3);
+  const relay = (epoch: string, version: string) =>
+    shipping.onReceipt({ type: "receipt", datacenter: B, epoch: epochOf(epoch), version: idsOf(version) });
+  const progress = () => [shipping.sharedWith(B), shipping.backlogOf(B, 5000).writes];
+  forward();
+  relay("B1", "A1:1");
+  assertEquals(progress(), [1, 1]);
+  pull();
+  assertEquals([progress(), forward()], [[1, 1], ["SET a, SET b"]]);
+  relay("B1", "A1:2");
+  assertEquals(progress(), [2, 0]);
+  // It has lost its data.
+  pull("", { epoch: "B2" });
+  relay("B1", "A1:2");
+  assertEquals([progress(), forward()], [[0, 2], ["SET a, SET b"]]);
+});
+
+Deno.test("LogShipping.tick() waits a second again in a new epoch, however long ago the last one was", () => {
   const { shipping, pull, forward } = setUp(["C1 SET a"], 3);
   pull();
   forward();
@@ -241,7 +290,7 @@ Deno.test("LogShipping.forward() waits a second again in a new epoch, however lo
 });
 
 for (const [name, first, dropped] of [["dropped entries", "C1 SET a", 1], ["a placeholder", "C1 0", 0]] as const) {
-  Deno.test(`LogShipping.forward() sends nothing of an epoch after ${name}`, () => {
+  Deno.test(`LogShipping.tick() sends nothing of an epoch after ${name}`, () => {
     const { replica, pull, forward } = setUp([first, "C1 SET b", "C2 SET c"], 3);
     if (dropped > 0) replica.log.drop(dropped);
     pull();
@@ -270,16 +319,13 @@ Deno.test("LogShipping.sharedWith() keeps advancing while the other datacenter i
   }
 });
 
-for (const has of ["", "C1:1"]) {
-  Deno.test(`LogShipping.sharedWith() waits until a third datacenter's entry is ${has ? "checked" : "forwarded"}`, () => {
-    const { shipping, pull, forward } = setUp(["C1 SET a", "A1 SET b"], 3);
-    pull(`A1:2 ${has}`);
-    forward();
-    assertEquals(shipping.sharedWith(B), 0);
-    forward(1000);
-    assertEquals(shipping.sharedWith(B), 2);
-  });
-}
+Deno.test("LogShipping.sharedWith() waits until a third datacenter's entry is acknowledged, not only forwarded", () => {
+  const { shipping, pull, forward } = setUp(["C1 SET a", "A1 SET b"], 3);
+  pull("A1:2");
+  assertEquals([forward(), forward(1000), shipping.sharedWith(B)], [[], ["SET a"], 0]);
+  pull("A1:2 C1:1");
+  assertEquals(shipping.sharedWith(B), 2);
+});
 
 Deno.test("LogShipping.receivedFrom() and hasAll() report the last acknowledgement of the newest shipment", () => {
   const { shipping, pull } = setUp([], 3);
@@ -337,6 +383,8 @@ Deno.test("LogShipping.lagMs is the age of the oldest entry that the slowest dat
   pull("A1:1", { peer: 20 });
   assertEquals(shipping.lagMs, 800);
   pull("A1:4", { peer: 21 });
+  assertEquals(shipping.lagMs, 700);
+  pull("A1:4 B1:1", { peer: 21 });
   assertEquals(shipping.lagMs, 0);
 });
 
@@ -344,6 +392,8 @@ const backlogs: Record<string, { has?: string; cutMs?: number; dropped?: number;
   {
     "nothing for a datacenter that has everything": { has: "A1:4", backlog: [0, 0, false] },
     "the writes of this datacenter that are unacknowledged": { has: "A1:1", backlog: [2, 800, false] },
+    "the age of its own write, and not that of an entry before it": { has: "A1:2", backlog: [1, 600, false] },
+    "no loss if only the other's entries have left the log": { has: "A1:2", dropped: 3, backlog: [1, 600, false] },
     "writes that have left the log": { has: "", dropped: 1, backlog: [3, 800, true] },
     "the writes since the cut, without a shipment": { cutMs: 850, backlog: [2, 800, false] },
     "all writes after a long cut": { cutMs: 5000, backlog: [3, 900, false] },
@@ -368,4 +418,21 @@ Deno.test("LogShipping.backlogOf() counts again in a new epoch, whose log may ha
   replica.add("B1 500 SET e");
   shipping.clear();
   assertEquals(shipping.backlogOf(B, 5000).writes, 2);
+});
+
+Deno.test("LogShipping.backlogOf() follows the acknowledgements, with the bytes of each origin's missing writes", () => {
+  const { replica, shipping, pull } = setUp([], 3);
+  const texts = Array.from({ length: 30 }, (_, i) => `${"ABC"[i % 3]}1 SET k${i} ${"x".repeat(1000)}`);
+  const figures = () => {
+    const { writes, bytes } = shipping.backlogOf(B, 0);
+    return [writes, Math.round(bytes! / 1100)];
+  };
+  pull();
+  replica.add(...texts.slice(0, 15));
+  assertEquals(figures(), [10, 10]);
+  replica.add(...texts.slice(15));
+  pull("A1:4 C1:8");
+  assertEquals(figures(), [10, 10]);
+  pull("A1:28 C1:9");
+  assertEquals(figures(), [1, 1]);
 });

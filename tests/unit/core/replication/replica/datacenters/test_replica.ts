@@ -169,7 +169,7 @@ class TestNode {
   readonly resyncThrottle = { delayAfter: () => 5 };
   readonly down = new Set<number>();
   unsentBytes = 0;
-  readonly links = { unsentBytes: () => this.unsentBytes };
+  readonly links = { unsentBulkBytes: () => this.unsentBytes };
   isChangingRing = false;
   /** The reasons for which a full repair was requested. */
   readonly repairs: string[] = [];
