@@ -7,6 +7,7 @@ import { clocks } from "./clocks/main.ts";
 import { datacenters } from "./datacenters/main.ts";
 import { simulateCache } from "./eviction/simulate.ts";
 import { homes } from "./homes/main.ts";
+import { links } from "./links/main.ts";
 import { lostShard } from "./liveness/lost_shard.ts";
 import { liveness } from "./liveness/main.ts";
 import { membership } from "./membership/main.ts";
@@ -60,6 +61,7 @@ const named = new Map(
     eviction,
     datacenters,
     homes,
+    links,
     clocks,
   }),
 );

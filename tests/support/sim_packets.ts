@@ -28,6 +28,7 @@ export function reverse(path: Path): Path {
 interface Bottleneck {
   readonly bytesPerMs: number;
   freeAt: number;
+  bytes: number;
 }
 
 export class PacketFaults {
@@ -35,18 +36,29 @@ export class PacketFaults {
   readonly rules: Rule[] = [];
   readonly #inbound = new Map<string, Bottleneck>();
   readonly #outbound = new Map<string, Bottleneck>();
+  /** By the hosts at both ends. */
+  readonly #between = new Map<string, Bottleneck>();
 
   get isEmpty(): boolean {
-    return this.rules.length === 0 && this.#inbound.size === 0;
+    return this.rules.length + this.#inbound.size + this.#between.size === 0;
+  }
+  /** The connections between two groups of hosts share this rate in each direction. Returns the bytes sent so far. */
+  limitBetween(one: readonly string[], other: readonly string[], bytesPerSecond: number): () => number {
+    const directions = [[one, other], [other, one]].map(([senders, receivers]) => {
+      const bottleneck = { bytesPerMs: bytesPerSecond / 1000, freeAt: 0, bytes: 0 };
+      for (const from of senders!) for (const to of receivers!) this.#between.set(`${from} ${to}`, bottleneck);
+      return bottleneck;
+    });
+    return () => directions[0]!.bytes + directions[1]!.bytes;
   }
   /** The connections of `host` share this rate in each direction. */
   limit(host: string, bytesPerSecond: number): void {
     for (const side of [this.#inbound, this.#outbound]) {
-      side.set(host, { bytesPerMs: bytesPerSecond / 1000, freeAt: 0 });
+      side.set(host, { bytesPerMs: bytesPerSecond / 1000, freeAt: 0, bytes: 0 });
     }
   }
   bottleneckOf({ from, to }: Path): Bottleneck | undefined {
-    return this.#outbound.get(from) ?? this.#inbound.get(to);
+    return this.#outbound.get(from) ?? this.#inbound.get(to) ?? this.#between.get(`${from} ${to}`);
   }
   delayOf(path: Path, bytes: number): number {
     let ms = 0;
@@ -115,6 +127,7 @@ export class PacketStream {
       let leavesAt = Math.max(now, segment.writtenAt);
       if (bottleneck !== undefined) {
         leavesAt = bottleneck.freeAt = Math.max(leavesAt, bottleneck.freeAt) + bytes / bottleneck.bytesPerMs;
+        bottleneck.bytes += bytes;
         this.#state = "waiting";
         clock.after(leavesAt - now, () => {
           this.#state = "ready";

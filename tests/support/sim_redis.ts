@@ -156,11 +156,12 @@ export class SimRedis {
   async #serve(connection: Connection): Promise<void> {
     const served = new ServedConnection(connection);
     this.#connections.add(served);
-    const parser = this.#protocol.createRequestParser({ maxRequestBytes: 1 << 20 });
-    const buffer = new Uint8Array(1 << 20);
+    const parser = this.#protocol.createRequestParser({ maxRequestBytes: 2 ** 29 });
+    let buffer = new Uint8Array(1 << 20);
     let [end, dueAt] = [0, 0];
     try {
       for (;;) {
+        if (end === buffer.length) buffer = new Uint8Array(buffer.buffer.transfer(2 * end));
         const count = await connection.read(buffer.subarray(end));
         if (count === null) break;
         if (this.delayMs > 0) await sleep(this.delayMs, this.#clock);
