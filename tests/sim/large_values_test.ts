@@ -1,7 +1,7 @@
 /** A large value reaches its replicas in steps, before its request runs. Links take 0.5 s for one value. */
 import { assert, assertEquals, assertGreater, assertLess } from "@std/assert";
 import { LARGE_BYTES } from "../../core/lib/large_buffers.ts";
-import { LogLink } from "../../core/net/log_link.ts";
+import { LogLane } from "../../core/net/log_lane.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
@@ -21,14 +21,14 @@ class Scene {
   sentBytes = 0;
   readonly primary: number;
   readonly followers: number[];
-  readonly #onSent = LogLink.prototype.onSent;
+  readonly #onSent = LogLane.prototype.onSent;
 
   private constructor(readonly cluster: SimCluster) {
     const indexes = [...cluster.nodes.keys()];
     this.primary = indexes.find((index) => this.leads(index))!;
     this.followers = indexes.filter((index) => index !== this.primary);
     const [onSent, add] = [this.#onSent, (count: number) => this.sentBytes += count];
-    LogLink.prototype.onSent = function (count) {
+    LogLane.prototype.onSent = function (count) {
       add(count);
       onSent.call(this, count);
     };
@@ -41,7 +41,7 @@ class Scene {
     return new Scene(cluster);
   }
   async [Symbol.asyncDispose](): Promise<void> {
-    LogLink.prototype.onSent = this.#onSent;
+    LogLane.prototype.onSent = this.#onSent;
     await this.cluster[Symbol.asyncDispose]();
   }
 

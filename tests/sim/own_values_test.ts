@@ -1,7 +1,7 @@
 /** A follower isn't sent the large values that it has already: those of its clients' writes, and of quorum reads. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import { LogLink } from "../../core/net/log_link.ts";
+import { LogLane } from "../../core/net/log_lane.ts";
 import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 
@@ -17,13 +17,13 @@ async function start(count: number, options: SimClusterOptions = {}): Promise<[S
 }
 /** How many large values all nodes send each other meanwhile. */
 async function countSent(run: () => Promise<unknown>): Promise<number> {
-  const { onSent } = LogLink.prototype;
+  const { onSent } = LogLane.prototype;
   let bytes = 0;
-  LogLink.prototype.onSent = function (count) {
+  LogLane.prototype.onSent = function (count) {
     bytes += count;
     onSent.call(this, count);
   };
-  await run().finally(() => LogLink.prototype.onSent = onSent);
+  await run().finally(() => LogLane.prototype.onSent = onSent);
   return Math.round(bytes / BYTES);
 }
 

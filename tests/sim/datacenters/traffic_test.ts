@@ -1,6 +1,6 @@
 /** What the replication links between datacenters carry. */
 import { assertEquals, assertLess } from "@std/assert";
-import { LogLink } from "../../../core/net/log_link.ts";
+import { LogLane } from "../../../core/net/log_lane.ts";
 import { racks, show, SimCluster } from "../../support/sim_cluster.ts";
 
 const order = (id: number) =>
@@ -18,9 +18,9 @@ async function start(splitsOnceIn: number): Promise<SimCluster> {
   return cluster;
 }
 async function measure(run: () => Promise<void>): Promise<{ bytes: number; writes: number }> {
-  const { onSent } = LogLink.prototype;
+  const { onSent } = LogLane.prototype;
   const sent = { bytes: 0, writes: 0 };
-  LogLink.prototype.onSent = function (count) {
+  LogLane.prototype.onSent = function (count) {
     sent.bytes += count;
     sent.writes++;
     onSent.call(this, count);
@@ -28,7 +28,7 @@ async function measure(run: () => Promise<void>): Promise<{ bytes: number; write
   try {
     await run();
   } finally {
-    LogLink.prototype.onSent = onSent;
+    LogLane.prototype.onSent = onSent;
   }
   return sent;
 }
