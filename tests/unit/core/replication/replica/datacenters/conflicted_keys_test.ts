@@ -463,6 +463,17 @@ Deno.test("ConflictedKeys.begin() remembers an unadopted snapshot, so that a wor
   }
 });
 
+Deno.test("ConflictedKeys settles a key again if it adopts a snapshot that loses to one that it has rejected", () => {
+  const { conflicts, tick, receive, ask } = setUp(B, 3);
+  conflicts.add("0:k", 50);
+  ask("k");
+  assertEquals(tick(), ["snapshot k at 50"]);
+  receive("A1 SNAPSHOT k B1:2 #70");
+  assertEquals(tick(), []);
+  receive("C1 SNAPSHOT k B1:1 #60");
+  assertEquals([tick(), tick(510)], [["value k"], ["request k at 1"]]);
+});
+
 Deno.test("ConflictedKeys keeps a waiting snapshot when an earlier one that it includes arrives", () => {
   const { replica, tick, receive } = setUp(B, 3);
   receive("C1 SNAPSHOT k A1:2 B1:1 #Infinity");
