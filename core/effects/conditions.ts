@@ -58,11 +58,13 @@ export interface Meaning {
   readonly expiresAt?: number | undefined;
   /** True for an `expire` that is only logged if it has found its key. */
   readonly foundKey?: boolean;
+  /** True for an `add` that replaces a string, and keeps only its expiry time. */
+  readonly replacesValue?: boolean;
 }
 
 export interface ConditionCodec {
   meaningOf(effect: Effect): Meaning;
-  /** The digest of the string that these effects leave. The first is an overwrite. Undefined if it isn't known. */
+  /** The digest of the string that these effects leave. The first replaces the value. Undefined if it isn't known. */
   digestOf(effects: readonly Effect[]): string | undefined;
   /** The effect that deletes a key, or only one part of a value of that `PartChange.type`. */
   removalOf(key: KeyName, part?: { readonly type: string; readonly name: string }): Effect;

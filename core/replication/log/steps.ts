@@ -95,6 +95,7 @@ export function stepsOf(name: string, entry: Entry, { conditions, parts }: Codec
       does: meaning.does,
       expiresAt: meaning.expiresAt,
       foundKey: meaning.foundKey === true,
+      replacesValue: meaning.replacesValue === true,
       id: entry.id,
       effect,
       change: more.change,

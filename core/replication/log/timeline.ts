@@ -222,7 +222,7 @@ export class Timeline {
     const steps = this.#valueSteps(index);
     const isUnseen = ({ id, isEffective }: Step) => isEffective && !seen.has(id);
     if (test === Test.Unchanged && steps.some(isUnseen)) return false;
-    if (steps.length > 0 && isAnchor(steps[0]!) && steps[0]!.timestamp > this.since) {
+    if (steps.length > 0 && beginsValue(steps[0]!) && steps[0]!.timestamp > this.since) {
       const effects = steps.filter(({ isEffective }) => isEffective).map(({ effect }) => effect);
       const digest = this.#codecs.conditions.digestOf(steps[0]!.followsExpiry ? [this.deletion, ...effects] : effects);
       if (digest !== undefined) return (digest === operand) !== (test === Test.Unequal);
@@ -230,11 +230,11 @@ export class Timeline {
     const isAsSeen = steps.every((step) => !isUnseen(step) && step.guard?.holds !== false);
     return isAsSeen || undefined;
   }
-  /** The steps before `end` that concern the value, from the last anchor on. */
+  /** The steps before `end` that concern the value, from the last that begins it. */
   #valueSteps(end: number): Step[] {
     const { steps } = this;
     let start = end - 1;
-    while (start > 0 && !isAnchor(steps[start]!)) start--;
+    while (start > 0 && !beginsValue(steps[start]!)) start--;
     return steps.slice(Math.max(0, start), end).filter((step) => step.followsExpiry || step.does !== "expire");
   }
   get deletion(): Effect {
@@ -242,6 +242,10 @@ export class Timeline {
   }
 }
 
+/** Like `isAnchor`, without regard to the expiry time. */
+function beginsValue(step: Step): boolean {
+  return isAnchor(step) || (step.isEffective && step.replacesValue === true);
+}
 function sizeOf(steps: readonly Step[]): number {
   return steps.reduce((sum, { change }) => sum + (change?.parts.length ?? 1), 0);
 }

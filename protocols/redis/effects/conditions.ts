@@ -259,7 +259,7 @@ export class RedisConditions implements ConditionCodec {
     switch (name) {
       case "set": {
         const options = optionsOf(request, 3);
-        if ((options & SetOption.KeepTtl) !== 0) return ADD;
+        if ((options & SetOption.KeepTtl) !== 0) return { does: "add", replacesValue: true };
         const timeArg = timeArgOf(options);
         return { does: "store", expiresAt: timeArg > 0 ? known(timeAt(request, timeArg)) : Infinity };
       }

@@ -82,6 +82,7 @@ const SETTLED: readonly Race[] = [
   "RPUSH % a | DEL % | LPUSHX % b",
   "SET % 0 | DEL % | RENAME % %2",
   "SET % 0 | SET % fresh | RENAME % %2",
+  "SET % 0 KEEPTTL | SET % 1 KEEPTTL | SET % stale IFNE 1",
   "SET % stale | SET %2 fresh | RENAMENX % %2",
   "SET % stale | SET %2 fresh | COPY % %2",
   "SET % stale | SET % fresh | COPY % %2",
