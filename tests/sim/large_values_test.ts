@@ -1,7 +1,7 @@
 /** A large value reaches its replicas in steps, before its request runs. Links take 0.5 s for one value. */
 import { assert, assertEquals, assertGreater, assertLess } from "@std/assert";
 import { LARGE_BYTES } from "../../core/lib/large_buffers.ts";
-import { LogLane } from "../../core/net/log_lane.ts";
+import { LogLane } from "../../core/net/log_link.ts";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";

@@ -1,7 +1,7 @@
 /** A follower isn't sent the large values that it has already: those of its clients' writes, and of quorum reads. */
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
-import { LogLane } from "../../core/net/log_lane.ts";
+import { LogLane } from "../../core/net/log_link.ts";
 import { racks, show, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { nodeOf } from "../support/state_cluster.ts";
 

@@ -113,11 +113,11 @@ export class PeerInput {
   receive(peer: number, replicaSet: number, message: Message): void {
     if (this.#loop.isStopped) return;
     this.#heard(peer);
-    if (!isBulk(message)) this.#node.transfers.onMessage(peer);
+    const isLocal = this.#node.peers.includes(peer);
+    if (isLocal || !isBulk(message)) this.#node.transfers.onMessage(peer);
     const coordinator = this.#table.coordinatorOf(replicaSet);
     if (coordinator === undefined || coordinator.isFrozen) return;
     if (message.type === "reads") return coordinator.replica?.memory?.reads.receive(peer, message);
-    const isLocal = this.#node.peers.includes(peer);
     if (!isLocal && !(REQUESTS.has(message.type) && this.#node.guests.includes(peer))) {
       return this.#receiveRemote(peer, replicaSet, message);
     }

@@ -1,6 +1,6 @@
 /** What the replication links between datacenters carry. */
 import { assertEquals, assertLess } from "@std/assert";
-import { LogLane } from "../../../core/net/log_lane.ts";
+import { LogLane } from "../../../core/net/log_link.ts";
 import { racks, show, SimCluster } from "../../support/sim_cluster.ts";
 
 const order = (id: number) =>
