@@ -167,6 +167,8 @@ export interface Step {
   readonly ranges: readonly number[];
   /** The Unix time in ms as at which all shards are to see their keys. */
   readonly at?: number | undefined;
+  /** For `Commit`, the latest timestamp of a `Prepare`. For `Finish`, that of the transaction. */
+  readonly timestamp?: number | undefined;
 }
 
 /** A command that concerns only the replication log, and isn't sent to the datastore. */

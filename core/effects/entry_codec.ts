@@ -36,8 +36,12 @@ export const EntryFlags = {
   Request: 4,
   /** `Entry.operations` differ from `Entry.effects`. */
   Operations: 8,
+  /** `Entry.order` is set. */
+  Backdated: 16,
+  Overtaken: 32,
 } as const;
-const FLAGS_END = 16;
+const FLAGS_END = 64;
+const ORDER_FLAGS = { backdated: EntryFlags.Backdated, overtaken: EntryFlags.Backdated | EntryFlags.Overtaken };
 /** The last byte of a fixed integer has its bits 48 to 52. */
 const LAST_BYTE_MAX = 31;
 
@@ -214,10 +218,10 @@ function checkEffects(bytes: Uint8Array, offset: number, end: number): number {
 
 /** The codec of entries for places where speed doesn't matter. The result of `read` owns its memory. */
 export const entry: Codec<Entry> = {
-  write({ id, timestamp, effects, operations, isRepliedEarly, request, isRetry, reply }, out) {
+  write({ id, timestamp, effects, operations, isRepliedEarly, request, isRetry, order, reply }, out) {
     const start = out.length;
     const flags = (isRepliedEarly ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0) |
-      (operations === effects ? 0 : EntryFlags.Operations);
+      (operations === effects ? 0 : EntryFlags.Operations) | (order === undefined ? 0 : ORDER_FLAGS[order]);
     writeHead(out, flags, id.epoch, id.position, timestamp, request);
     out.length = start + EFFECTS_LENGTH;
     writeEffects(effects, out);
@@ -242,6 +246,8 @@ export const entry: Codec<Entry> = {
         : undefined,
       isRetry: hasFlag(bytes, offset, EntryFlags.Retry),
       reply: bytes.slice(fields.offset, end),
+      ...hasFlag(bytes, offset, EntryFlags.Backdated) &&
+        { order: hasFlag(bytes, offset, EntryFlags.Overtaken) ? "overtaken" : "backdated" },
     };
   },
 };

@@ -90,6 +90,7 @@ const transactionStep = struct<Step>({
   ticket: optional(entryId),
   ranges: list(integer),
   at: added(integer),
+  timestamp: added(integer),
 });
 
 /** A command must be the last field of its message, because any bytes after `watched` are read as its step. */

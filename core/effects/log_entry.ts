@@ -11,7 +11,7 @@ export interface RequestId {
 
 export interface EntryHead {
   readonly id: EntryId;
-  /** The time by a hybrid logical clock: later than every timestamp that the primary had seen. */
+  /** The time by a hybrid logical clock: later than every timestamp that the primary had seen, unless `order`. */
   readonly timestamp: number;
 }
 
@@ -27,6 +27,11 @@ export interface Entry extends EntryHead {
   /** This and `reply` let the primary answer a retry without running it again. Undefined if no client can retry it. */
   readonly request: RequestId | undefined;
   readonly isRetry: boolean;
+  /**
+   * Set if its primary had logged newer entries, because it has its transaction's timestamp. "overtaken": some of these
+   * concern its keys (replication/replica/transactions/stamps.ts).
+   */
+  readonly order?: "backdated" | "overtaken" | undefined;
   /** Empty if `request` is undefined. */
   readonly reply: Uint8Array;
 }

@@ -113,7 +113,8 @@ export function createReplication(
   const copyRate = options.logs?.copyRate;
   const mayDropReplies = () => owner.logs.version.allows(Feature.DroppedReplies);
   const mayLogConditions = () => owner.logs.version.allows(Feature.Conditions);
-  const formats = { mayDropReplies, mayLogConditions };
+  const mayBackdate = () => owner.logs.version.allows(Feature.TransactionStamps);
+  const formats = { mayDropReplies, mayLogConditions, mayBackdate };
   return new Replication({ offersLog, ...ring, copyRate, timings, leases, ...formats, sizes, requestBytesMax }, {
     ...parts,
     logger,

@@ -217,6 +217,7 @@ export class RandomMessages {
         keys: this.list(this.keyName),
         ticket: this.optional(this.entryId),
         at: this.optional(() => this.integer()),
+        timestamp: this.optional(() => this.integer()),
 
         ranges: this.list(() => this.integer()),
       },

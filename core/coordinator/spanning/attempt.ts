@@ -105,6 +105,8 @@ export class Attempt {
   /** True if an expiring key doesn't restart the attempt. All shards then see their keys as at `#at`, a Unix time in ms. */
   #needsOneTime = false;
   #at: number | undefined;
+  /** The latest timestamp in a reply: that of a `Prepare`, and then the transaction's. */
+  #timestamp: number | undefined;
 
   constructor(parts: SpanParts, ranges: Ranges, level: Consistency, watches: ByRange<RangeWatch>, name?: string) {
     this.#parts = parts;
@@ -254,7 +256,9 @@ export class Attempt {
     const prepare = async (range: number, keys: readonly KeyName[] = []) => {
       const own = { commands: commands.get(range), keys };
       if (prepared.includes(range)) {
-        return void this.#check(await this.#record(range, StepKind.Prepare, { ...own, others: [decider!] }));
+        const { timestamp } = this.#check(await this.#record(range, StepKind.Prepare, { ...own, others: [decider!] }));
+        if (timestamp !== undefined) this.#timestamp = Math.max(timestamp, this.#timestamp ?? 0);
+        return;
       }
       this.#checkOutage(range, this.#level);
       const { reply } = this.#check(await this.#run(range, StepKind.Commit, this.#level, own));
@@ -311,7 +315,9 @@ export class Attempt {
         : this.#run(decider, StepKind.Commit, this.#level, parts));
     // The outcome is unknown, so nothing is aborted. The prepared shards will ask the deciding shard.
     if (outcome instanceof Failure && !outcome.canRetry) return outcome;
-    replies.set(decider, this.#check(outcome).reply);
+    const { reply, timestamp } = this.#check(outcome);
+    replies.set(decider, reply);
+    this.#timestamp = timestamp;
     this.#phase = "committed";
     this.#tickets.clear();
     const areDone = await Promise.all(prepared.map((range) => this.#finish(range, commands.get(range)!, replies)));
@@ -361,7 +367,15 @@ export class Attempt {
     const ticket = this.#tickets.get(range);
     const watch = keys.length > 0 && ticket === undefined ? this.#watches.get(range) : undefined;
     const ranges = others.map((other) => this.#ranges.tokenOf(other));
-    const step = { kind, transaction: this.#transaction, keys, ticket, ranges, at: this.#at };
+    const step = {
+      kind,
+      transaction: this.#transaction,
+      keys,
+      ticket,
+      ranges,
+      at: this.#at,
+      timestamp: this.#timestamp,
+    };
     if (keys.length > 0) this.#tickets.set(range, ticket);
     return this.#ranges.run(
       range,

@@ -46,6 +46,7 @@ export interface ReplicationOptions {
   readonly leases: { readonly startedAt: number; areUsed: boolean; areSafe(): boolean };
   /** See `LogNode`. True by default. */
   readonly mayDropReplies?: () => boolean;
+  readonly mayBackdate?: () => boolean;
   /** True if `Feature.Conditions` is allowed, as it is by default. */
   readonly mayLogConditions?: () => boolean;
   readonly sizes: LogSizes;

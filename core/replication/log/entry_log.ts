@@ -154,6 +154,10 @@ export class EntryLog {
       timestamp: timestampOf(bytes, offset),
     };
   }
+  isBackdated(position: number): boolean {
+    const segment = this.#entries.segmentOf(position);
+    return hasFlag(segment.out.bytes, segment.offsetOf(position), EntryFlags.Backdated);
+  }
   /** Decodes the entries in `(after, end]`. */
   slice(after: number, end: number = this.end): Entry[] {
     const entries: Entry[] = [];

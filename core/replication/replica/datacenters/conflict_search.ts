@@ -112,7 +112,13 @@ export class ConflictSearch {
     if (rank === Rank.Expired && asked !== undefined) this.#findings.expiredEarly(name, asked);
     else this.#findings.add(name, rank);
   }
-  #examineChange(name: string, effect: Effect, { id, timestamp }: Entry, position: number, isAtFront: boolean): void {
+  #examineChange(
+    name: string,
+    effect: Effect,
+    { id, timestamp, order }: Entry,
+    position: number,
+    isAtFront: boolean,
+  ): void {
     const [log, findings] = [this.#log, this.#findings];
     const datacenter = datacenterOf(id.epoch);
     const isOwn = datacenter === this.#datacenter;
@@ -122,6 +128,7 @@ export class ConflictSearch {
       if (datacenterOf(later.epoch) !== datacenter) findings.expiredEarly(name, datacenterOf(later.epoch));
     } else if (later?.isReport && !isOwn && effect.kind === EffectKind.Expiry) findings.expiredEarly(name, datacenter);
     if (isOwn && !log.isFirstAt(id, position)) return findings.add(name, Rank.Unknown);
+    if (isOwn && order === "overtaken") findings.add(name, timestamp);
     if (effect.readsOtherKeys && !isOwn && log.end - position < DERIVED_MAX) return findings.add(name, timestamp);
     const needsOrder = isOrdered(effect) || isAtFront;
     if (!needsOrder && effect.kind !== EffectKind.Commutative) return;

@@ -362,7 +362,7 @@ export class KeyIndex {
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {
       const entry = log.headAt(after);
-      if (entry.timestamp !== PLACEHOLDER_TIMESTAMP && log.isFirstAt(entry.id, after)) this.#since = entry.timestamp;
+      if (log.isNewestAt(entry, after)) this.#since = entry.timestamp;
       after--;
     }
     if (after === this.#after) return;

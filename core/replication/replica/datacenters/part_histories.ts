@@ -103,7 +103,7 @@ export class PartHistories {
       const { id, timestamp } = log.headAt(position);
       if (timestamp >= since && position !== found.at(-1)) found.push(position);
       // An entry that was first logged here is newer than all entries before it.
-      else if (timestamp < since && log.isFirstAt(id, position)) break;
+      else if (timestamp < since && log.isFirstAt(id, position) && !log.isBackdated(position)) break;
     }
     for (const position of found.reverse()) history.add(log.at(position), position);
   }

@@ -37,7 +37,7 @@ export type PartRecord =
     readonly times: readonly ExpiringKey[] | undefined;
   }
   /** The deciding shard has committed, and executed its own commands. The `others` may not have executed theirs yet. */
-  | { readonly type: "committed"; readonly others: readonly number[] };
+  | { readonly type: "committed"; readonly others: readonly number[]; readonly timestamp?: number | undefined };
 
 export type PartState =
   | PartRecord
@@ -115,7 +115,7 @@ const record = union<PartRecord>({
     coordinator: added(latin1),
     times: added(list(struct<ExpiringKey>({ database: integer, key: latin1, expiresAt: integer }))),
   },
-  committed: { others: list(integer) },
+  committed: { others: list(integer), timestamp: added(integer) },
 });
 
 export function writeRecord(value: PartRecord): Uint8Array {

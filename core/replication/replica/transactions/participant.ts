@@ -38,7 +38,8 @@ import { findUndisturbed } from "./expiry_times.ts";
 import { FinishReplies } from "./finish_replies.ts";
 import { recover, type RunStep } from "./recovery.ts";
 import { writeOfStep } from "./step_writes.ts";
-import { Answer, BLIND, replyOf } from "./steps.ts";
+import { nextStamp } from "./stamps.ts";
+import { Answer, BLIND, replyOf, withStamp } from "./steps.ts";
 import { isFlush } from "../../log/merge.ts";
 
 /** What a participant needs of its `Primary`. */
@@ -430,7 +431,8 @@ export class Participant {
       if (state === "locked") this.#remove(part!);
       if (state === undefined || state === "locked") return reply(Answer.Absent, kind === StepKind.Ask);
       if (kind === StepKind.Abort) return this.#primary.run(from, request);
-      return reply(state === "prepared" ? Answer.Prepared : Answer.Committed, true);
+      if (part!.state.type !== "committed") return reply(Answer.Prepared, true);
+      return this.#primary.reply(from, request, withStamp(replyOf(Answer.Committed), part!.state.timestamp), true);
     }
     if (kind === StepKind.Commit && request.isRetry && state !== "locked" && this.#mayHaveCommitted(part, request)) {
       return this.#primary.failed(from, request, UNKNOWN);
@@ -565,7 +567,26 @@ export class Participant {
       this.isActive = true;
     }
     if (kind === StepKind.Wake) return asRead(command);
-    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, this.#wall);
+    const { node: { timestamps }, replicaSet: { datacenter } } = this.#replica;
+    const stamp = () => this.#isStamping ? nextStamp(timestamps, command.step!.timestamp ?? 0, datacenter) : undefined;
+    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, this.#wall, stamp);
+  }
+  /** True if the order of transactions can be decided by their timestamps, as it is for merged keys. */
+  get #isStamping(): boolean {
+    const { node, replicaSet: { remote } } = this.#replica;
+    return remote.length > 0 && node.homes?.mergesKeys !== false && node.mayBackdate;
+  }
+  /** To be called before `executed`. Returns the timestamp for a step's entry and reply, if its transaction has one. */
+  timestampOf({ command }: LogRequest, reply: Reply): number | undefined {
+    const { kind, transaction, timestamp } = command.step!;
+    const next = this.#parts.get(transaction)?.next;
+    if (reply.kind === ReplyKind.Error || this.#host.codec.isLate(reply)) return undefined;
+    if (kind === StepKind.Finish) return timestamp;
+    if (kind === StepKind.Commit) return next?.type === "committed" ? next.timestamp : undefined;
+    if (kind !== StepKind.Prepare || !this.#isStamping) return undefined;
+    const { timestamps } = this.#replica.node;
+    timestamps.refresh();
+    return timestamps.next();
   }
 
   /**

@@ -10,7 +10,7 @@ import { Consistency } from "../../../pipeline/consistency.ts";
 import { type ClientCommand, StepKind } from "../../../effects/effect.ts";
 import type { LockCodec } from "../../../effects/locks.ts";
 import type { PartRecord } from "./part.ts";
-import { Answer, answerOf, stepCommand } from "./steps.ts";
+import { Answer, answerOf, readStamp, stepCommand } from "./steps.ts";
 
 /** Runs a step at the primary of a shard. Returns undefined if there is no reply. */
 export type RunStep = (command: ClientCommand, level: Consistency) => Promise<Uint8Array | undefined>;
@@ -25,19 +25,21 @@ export interface RecoveryParts {
 
 /** Makes one attempt to end a transaction. The record stays if another shard doesn't answer. */
 export async function recover(transaction: string, record: PartRecord, parts: RecoveryParts): Promise<void> {
-  const run = (range: RunStep, kind: StepKind) => range(stepCommand({ kind, transaction }), Consistency.Quorum);
+  const run = (range: RunStep, kind: StepKind, timestamp?: number) =>
+    range(stepCommand({ kind, transaction, timestamp }), Consistency.Quorum);
   const ask = async (token: number) => {
-    const reply = await run(parts.rangeOf(token), StepKind.Ask);
-    return reply && answerOf(reply);
+    const stamped = await run(parts.rangeOf(token), StepKind.Ask);
+    const { reply, timestamp } = stamped === undefined ? {} : readStamp(stamped);
+    return { answer: reply && answerOf(reply), timestamp };
   };
   if (record.type === "committed") {
     const answers = await Promise.all(record.others.map(ask));
-    if (answers.every((answer) => answer === Answer.Absent)) await run(parts.own, StepKind.Abort);
+    if (answers.every(({ answer }) => answer === Answer.Absent)) await run(parts.own, StepKind.Abort);
     return;
   }
-  const decision = await ask(record.decider);
+  const { answer: decision, timestamp } = await ask(record.decider);
   if (decision === Answer.Committed) {
-    const reply = await run(parts.own, StepKind.Finish);
+    const reply = await run(parts.own, StepKind.Finish, timestamp);
     // After a permanent error, only the record is deleted. As in a Redis transaction, the other commands aren't rolled
     // back.
     if (reply === undefined || !parts.isError(reply) || parts.codec.isTemporary(reply)) return;

@@ -11,6 +11,7 @@ import {
   type Step,
   StepKind,
 } from "../../../effects/effect.ts";
+import { FIXED_BYTES, readFixed, writeFixed } from "../../../lib/binary_codec.ts";
 
 /** A reply from the primary itself. It is encoded with a leading zero byte, which no datastore reply has. */
 export const Answer = {
@@ -23,6 +24,8 @@ export const Answer = {
   Committed: 4,
   /** The values that the step has read exceed `LogSizes.step`. */
   TooLarge: 5,
+  /** A timestamp follows (stamps.ts), and then the actual reply. */
+  Stamped: 6,
 } as const;
 export type Answer = typeof Answer[keyof typeof Answer];
 
@@ -32,6 +35,21 @@ export function replyOf(answer: Answer): Uint8Array {
 /** Decodes an `Answer`. Returns undefined for a datastore's reply. */
 export function answerOf(reply: Uint8Array): Answer | undefined {
   return reply[0] === 0 ? reply[1] as Answer : undefined;
+}
+
+const STAMP_END = 2 + FIXED_BYTES;
+
+export function withStamp(reply: Uint8Array, timestamp: number | undefined): Uint8Array {
+  if (timestamp === undefined) return reply;
+  const bytes = new Uint8Array(STAMP_END + reply.length);
+  bytes.set(replyOf(Answer.Stamped));
+  writeFixed(timestamp, bytes, STAMP_END - FIXED_BYTES);
+  bytes.set(reply, STAMP_END);
+  return bytes;
+}
+export function readStamp(reply: Uint8Array): { readonly reply: Uint8Array; readonly timestamp?: number } {
+  if (answerOf(reply) !== Answer.Stamped) return { reply };
+  return { reply: reply.subarray(STAMP_END), timestamp: readFixed(reply, STAMP_END - FIXED_BYTES) };
 }
 
 /**
@@ -65,8 +83,8 @@ export function stepCommand(
     ? CommandKind.Lock
     : CommandKind.Step;
   const { bytes, start, end, database, replyFormat, awaited, watched, deadline } = commands;
-  const { transaction, keys = [], ticket, ranges = [], at } = step;
-  const whole = { kind: step.kind, transaction, keys, ticket, ranges, at };
+  const { transaction, keys = [], ticket, ranges = [], at, timestamp } = step;
+  const whole = { kind: step.kind, transaction, keys, ticket, ranges, at, timestamp };
   // Steps need no ordering, because the client's connection has no other request in flight.
   return { kind, bytes, start, end, database, replyFormat, awaited, watched, deadline, client: NO_CLIENT, step: whole };
 }

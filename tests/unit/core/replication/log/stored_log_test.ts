@@ -25,6 +25,14 @@ Deno.test("StoredLog finds entries by position and by request", () => {
   assertEquals(log.findRequest({ origin: 6, number: 4 }), undefined);
 });
 
+Deno.test("StoredLog.positionBefore() doesn't stop at a backdated entry, because newer ones precede it", () => {
+  for (const order of ["backdated", "overtaken"] as const) {
+    const log = logOf(5);
+    log.append({ ...entryAt(6, [overwrite("part")]), timestamp: 3, order });
+    assertEquals([log.positionBefore(4), log.at(6).order, log.at(5).order], [3, order, undefined]);
+  }
+});
+
 Deno.test("StoredLog.append() takes nothing of an entry that can't be encoded", () => {
   const log = logOf(1);
   assertThrows(() => log.append(entryAt(2, [overwrite("a"), { ...overwrite("b"), database: -1 }])));

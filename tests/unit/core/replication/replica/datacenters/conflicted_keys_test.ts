@@ -483,6 +483,16 @@ Deno.test("ConflictedKeys keeps a waiting snapshot when an earlier one that it i
   assertEquals(tick(), ["value k"]);
 });
 
+Deno.test("ConflictedKeys.begin() settles the keys of its predecessor's overtaken part of a transaction", () => {
+  for (const [order, logged] of [["overtaken", ["request k at 100 ms"]], ["backdated", []]] as const) {
+    const { replica, conflicts, tick } = setUp();
+    replica.add("B1 200 SET k");
+    replica.log.append({ ...replica.entry("A1 100 SET k"), order });
+    conflicts.begin();
+    assertEquals(tick(500), [...logged]);
+  }
+});
+
 Deno.test("ConflictedKeys.begin() repeats the requests of an earlier epoch that have left the log", () => {
   const { replica, conflicts, tick } = setUp(B);
   conflicts.settle("0:k", 0);

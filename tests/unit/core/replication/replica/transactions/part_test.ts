@@ -22,3 +22,10 @@ Deno.test("writeRecord() appends its new fields to those that 0.4.0 reads", () =
   const bytes = writeRecord(record);
   assertEquals([bytes.slice(0, EARLIER.length), readRecord(bytes)], [EARLIER, record]);
 });
+
+Deno.test("readRecord() reads a commit of 0.7, which has no timestamp", () => {
+  const stored = Uint8Array.fromHex("010107");
+  const record = { type: "committed", others: [7] } as const;
+  assertEquals(readRecord(stored), { ...record, timestamp: undefined });
+  assertEquals(writeRecord({ ...record, timestamp: 2 ** 52 }).slice(0, stored.length), stored);
+});
