@@ -104,6 +104,8 @@ export class PendingOrder {
   #waits = 0;
   #hasWaited = false;
   #awaitsCluster = false;
+  /** Like `awaitsCluster`, for the move of a home. A request that awaits anything else goes to the home that it had. */
+  awaitsMove = false;
   readonly #ring: RingBuffer;
   readonly #isUnanswered: (number: number) => boolean;
   readonly #routes = [this.current];
@@ -232,7 +234,7 @@ export class PendingOrder {
   }
   /** No unanswered request has been sent: they wait for a change of the cluster, which mustn't wait for them. */
   get awaitsCluster(): boolean {
-    return this.#awaitsCluster ||
+    return this.#awaitsCluster || this.awaitsMove ||
       (this.#requestCount > 0 && this.#routes.every(({ count, isPaused }) => count === 0 || isPaused));
   }
   set awaitsCluster(isWaiting: boolean) {
@@ -259,10 +261,10 @@ export class PendingOrder {
     const write = this.#write;
     return () => write === NONE || !this.#ring.has(write) || this.awaitsCluster;
   }
-  /** Like `markWrites`, for all requests. */
+  /** Like `markWrites`, for all requests that a move has to wait for. */
   markAll(): () => boolean {
     const last = this.#ring.count === 0 ? NONE : this.#ring.lastNumber;
-    return () => !this.#isPending(last) || this.awaitsCluster;
+    return () => !this.#isPending(last) || this.awaitsMove;
   }
   /** True if a read is unanswered that later writes could overtake. A write that isn't recorded counts as a read. */
   get hasRead(): boolean {

@@ -264,10 +264,10 @@ export class TryQueue {
     let moved = route();
     // Like any request for moving keys, it waits, and the move doesn't wait for it.
     for (const end = clock.now() + HOLD_MS; isMoving(moved) && clock.now() < end; moved = route()) {
-      order.awaitsCluster = true;
+      order.awaitsMove = true;
       await sleep(CHECK_MS, clock);
     }
-    order.awaitsCluster = false;
+    order.awaitsMove = false;
     if (moved instanceof Failure) return moved;
     Object.assign(entry, { moved, state: "alone" });
     order.writeRoute = moved.route;

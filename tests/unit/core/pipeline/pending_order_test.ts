@@ -80,3 +80,17 @@ Deno.test("hashKey() tells apart long keys that differ in any one byte", () => {
   const hashes = Array.from(key, (_, i) => hashKey(key.with(i, 1), 0, key.length));
   assertEquals(new Set(hashes).size, key.length);
 });
+
+Deno.test("PendingOrder.markAll() waits for a request unless it's held for a move", () => {
+  const pipeline = new Pipeline();
+  const { order } = pipeline;
+  const write = pipeline.write();
+  const isDone = order.markAll();
+  order.awaitsCluster = true;
+  assertEquals(isDone(), false);
+  order.awaitsMove = true;
+  assertEquals(isDone(), true);
+  order.awaitsMove = false;
+  pipeline.answer(write);
+  assertEquals(isDone(), true);
+});
