@@ -15,6 +15,8 @@ const WAIT_MS_MAX = 60_000;
 const OWN_WRITE_PAUSE_MS = 16;
 
 const late = new Failure(FailureKind.Timeout, "Dynomite", "the replication between the datacenters lags");
+/** How a fence fails if a ring change replaces its log, before or after it was sent. */
+const endsWithLog: ReadonlySet<FailureKind> = new Set([FailureKind.NotConnected, FailureKind.Disconnected]);
 
 type ArrivalParts = Pick<SpanParts, "clock" | "cluster" | "limitMs">;
 
@@ -47,8 +49,7 @@ export async function awaitArrival(
       const source: FenceReport | Failure | undefined = goal === undefined ? await fence(from, log) : undefined;
       if (!(source instanceof Failure)) goal ??= source!.own;
       const report = source instanceof Failure ? source : await fence(to, log);
-      // A ring change may be about to replace the log.
-      if (report instanceof Failure && report.kind !== FailureKind.NotConnected) return report;
+      if (report instanceof Failure && !endsWithLog.has(report.kind)) return report;
       const merged = new VersionVector(report instanceof Failure ? [] : report.merged);
       if (!(report instanceof Failure) && goal!.every((id) => merged.has(id))) return undefined;
       if (clock.now() > deadline) return report instanceof Failure ? report : late;
