@@ -302,13 +302,13 @@ dyn_o_mite:
   # per second has twice its usual latency.
   #copy_rate: 32mb
 
-  # Disk space per node or worker for the writes that another datacenter lacks. Beyond it, that
-  # datacenter gets current values instead, which can lose increments. Set it to the write rate times
-  # the longest outage, adding about 100 bytes per write.
-  #backlog_size: 1gb
+  # Disk space per node or worker for the writes that another datacenter lacks. It never takes more
+  # than half of the free disk. 0: no other limit with merged keys, and 1 GB without them, in a cache
+  # or without a data file.
+  #backlog_size: 0
 
-  # Memory per node or worker for the times of keys, which let the later write win beyond
-  # backlog_size. A key takes 90 bytes and its name. 0: a quarter of the heap limit.
+  # Memory per node or worker for merging those writes, which take 32 bytes each. As much again holds
+  # the times of their keys, for a resync. 0: a quarter of the heap limit.
   #backlog_memory: 0
 
   # ---- Access ----

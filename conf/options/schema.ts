@@ -140,7 +140,7 @@ export const options = {
     maxHeldBytes: scalar("max_held_bytes", byteSize(1024 ** 2, 1024 ** 4), { default: "256mb" }),
     holdUpgrade: scalar("hold_upgrade", boolean, { default: "false" }),
     copyRate: scalar("copy_rate", byteSize(1024, 1024 ** 4), { default: "32mb" }),
-    backlogBytes: scalar("backlog_size", byteSize(1024 ** 2, 1024 ** 4), { default: "1gb" }),
+    backlogBytes: scalar("backlog_size", byteSize(0, 1024 ** 4), { default: "0" }),
     backlogMemoryBytes: scalar("backlog_memory", byteSize(0, 1024 ** 4), { default: "0" }),
   }),
   ...group("Access", {

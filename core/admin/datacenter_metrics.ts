@@ -26,7 +26,7 @@ const gauges: readonly Gauge[] = [
   ],
   ["backlog_writes", "Writes of this datacenter that the other one lacks.", ({ unsent }) => unsent?.writes],
   ["backlog_bytes", "Size of a datacenter's backlog at the node where it is fullest.", ({ unsent }) => unsent?.bytes],
-  ["backlog_limit_bytes", "Size at which that backlog overflows.", ({ unsent }) => unsent?.bytesMax],
+  ["backlog_limit_bytes", "Size limit of that backlog.", ({ unsent }) => unsent?.bytesMax],
   ["unsettled_keys", "Keys that may differ from a datacenter because of conflicts.", ({ settling }) => settling?.keys],
 ];
 

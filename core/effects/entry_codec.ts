@@ -39,8 +39,10 @@ export const EntryFlags = {
   /** `Entry.order` is set. */
   Backdated: 16,
   Overtaken: 32,
+  /** `Entry.isGap` and `Entry.isIncomplete`. */
+  Gap: 64,
+  Incomplete: 128,
 } as const;
-const FLAGS_END = 64;
 const ORDER_FLAGS = { backdated: EntryFlags.Backdated, overtaken: EntryFlags.Backdated | EntryFlags.Overtaken };
 /** The last byte of a fixed integer has its bits 48 to 52. */
 const LAST_BYTE_MAX = 31;
@@ -63,6 +65,9 @@ export function endOfEntry(bytes: Uint8Array, offset: number): number {
 }
 export function hasFlag(bytes: Uint8Array, offset: number, flag: number): boolean {
   return (bytes[offset + FLAGS]! & flag) !== 0;
+}
+export function setFlag(bytes: Uint8Array, offset: number, flag: number): void {
+  bytes[offset + FLAGS]! |= flag;
 }
 export function epochOf(bytes: Uint8Array, offset: number): number {
   return readFixed(bytes, offset + EPOCH);
@@ -153,6 +158,13 @@ export function writeEntry(
   if (reply !== undefined) out.copy(reply.bytes, reply.start, reply.end);
   writeLength(out.length - start - LENGTH_BYTES, out.bytes, start);
 }
+/** Writes an entry for which `Entry.isGap` is set. */
+export function writeGap(out: ByteWriter, epoch: number, position: number, timestamp: number): void {
+  const start = out.length;
+  writeHead(out, EntryFlags.Gap, epoch, position, timestamp, undefined);
+  writeLength(0, out.bytes, start + EFFECTS_LENGTH);
+  writeLength(EFFECTS - LENGTH_BYTES, out.bytes, start);
+}
 function writeHead(
   out: ByteWriter,
   flags: number,
@@ -195,9 +207,7 @@ export const noEntries: EntryRange = { bytes: NO_BYTES, start: 0, end: 0, count:
 /** Validates an entry, and returns the offset after it. */
 function checkEntry(bytes: Uint8Array, offset: number, end: number): number {
   const next = end - offset < EFFECTS ? Infinity : endOfEntry(bytes, offset);
-  if (next > end || next < offset + EFFECTS || bytes[offset + FLAGS]! >= FLAGS_END) {
-    throw new BinaryError("a malformed log entry");
-  }
+  if (next > end || next < offset + EFFECTS) throw new BinaryError("a malformed log entry");
   for (let field = EPOCH; field < EFFECTS_LENGTH; field += FIXED_BYTES) {
     if (field === TIMESTAMP) continue;
     if (bytes[offset + field + FIXED_BYTES - 1]! > LAST_BYTE_MAX) throw new BinaryError("a number above 2 ** 53 - 1");
@@ -218,10 +228,14 @@ function checkEffects(bytes: Uint8Array, offset: number, end: number): number {
 
 /** The codec of entries for places where speed doesn't matter. The result of `read` owns its memory. */
 export const entry: Codec<Entry> = {
-  write({ id, timestamp, effects, operations, isRepliedEarly, request, isRetry, order, reply }, out) {
+  write(
+    { id, timestamp, effects, operations, isRepliedEarly, request, isRetry, order, isGap, isIncomplete, reply },
+    out,
+  ) {
     const start = out.length;
     const flags = (isRepliedEarly ? EntryFlags.RepliedEarly : 0) | (isRetry ? EntryFlags.Retry : 0) |
-      (operations === effects ? 0 : EntryFlags.Operations) | (order === undefined ? 0 : ORDER_FLAGS[order]);
+      (operations === effects ? 0 : EntryFlags.Operations) | (order === undefined ? 0 : ORDER_FLAGS[order]) |
+      (isGap ? EntryFlags.Gap : 0) | (isIncomplete ? EntryFlags.Incomplete : 0);
     writeHead(out, flags, id.epoch, id.position, timestamp, request);
     out.length = start + EFFECTS_LENGTH;
     writeEffects(effects, out);
@@ -248,6 +262,8 @@ export const entry: Codec<Entry> = {
       reply: bytes.slice(fields.offset, end),
       ...hasFlag(bytes, offset, EntryFlags.Backdated) &&
         { order: hasFlag(bytes, offset, EntryFlags.Overtaken) ? "overtaken" : "backdated" },
+      ...hasFlag(bytes, offset, EntryFlags.Gap) && { isGap: true },
+      ...hasFlag(bytes, offset, EntryFlags.Incomplete) && { isIncomplete: true },
     };
   },
 };

@@ -1,9 +1,10 @@
 import { type Effect, EffectKind } from "./effect.ts";
 
 /** An effect without keys would count as a change of all keys, which aborts each WATCH and restarts each resync. */
-const KEYS: readonly string[] = ["dynomite:message"];
+export const PseudoKey = { Message: "dynomite:message", Shared: "dynomite:shared", Script: "dynomite:script" } as const;
+const KEYS: readonly string[] = [PseudoKey.Message];
 
-const SHARED_KEYS: readonly string[] = ["dynomite:shared"];
+const SHARED_KEYS: readonly string[] = [PseudoKey.Shared];
 
 /** Like a local message, which merging ignores, but other datacenters get it: a keyspace event, or dependencies. */
 export function sharedMessage(bytes: Uint8Array): Effect {

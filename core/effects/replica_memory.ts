@@ -11,6 +11,8 @@ export interface DatastoreMemory {
   readonly usedBytes: number;
   /** The size above which the node needs evictions; 0 if it never does. */
   readonly evictsAt: number;
+  /** True if it may evict any key. */
+  readonly isCache?: boolean;
   /** True if the last command would have been refused for lack of memory, here or on another replica. */
   readonly isRefusing: boolean;
   /** Makes the datastore evict above this size too, for the sake of smaller replicas. Infinity for no such limit. */

@@ -57,7 +57,7 @@ export interface ReplicationOwner {
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
-  readonly autoRepair: { request(reason: string, cause?: "conflicts"): void };
+  readonly autoRepair: { request(reason: string, cause?: "conflicts"): void; readonly isPendingForConflicts: boolean };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
@@ -114,7 +114,8 @@ export function createReplication(
   const mayDropReplies = () => owner.logs.version.allows(Feature.DroppedReplies);
   const mayLogConditions = () => owner.logs.version.allows(Feature.Conditions);
   const mayBackdate = () => owner.logs.version.allows(Feature.TransactionStamps);
-  const formats = { mayDropReplies, mayLogConditions, mayBackdate };
+  const mayCompact = () => owner.logs.version.allows(Feature.CompactBacklogs);
+  const formats = { mayDropReplies, mayLogConditions, mayBackdate, mayCompact };
   return new Replication({ offersLog, ...ring, copyRate, timings, leases, ...formats, sizes, requestBytesMax }, {
     ...parts,
     logger,
@@ -152,6 +153,7 @@ export function createReplication(
     repair: (rule) => owner.verifier.repair(rule),
     areRepaired: () => owner.repairs.held.areRepaired,
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
+    awaitsRepair: () => owner.autoRepair.isPendingForConflicts,
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
       const marks = new Map(owner.clients.list().map((client) => [client, client.replies.order.markWrites()]));

@@ -186,6 +186,8 @@ export interface Command {
   readonly isIntercepted?: boolean;
   /** The command may add data, so it is refused while the disk or the memory is full. Redis has the same flag. */
   readonly denyOom?: boolean;
+  /** The command usually replaces or deletes its keys, whatever their values. */
+  readonly overwrites?: boolean;
   /** Scripts can't call the command. */
   readonly isDeniedInScripts?: boolean;
   /** Why the command isn't supported (Routing.Refused): the protocol's error text without its prefix. */

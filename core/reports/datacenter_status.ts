@@ -21,6 +21,8 @@ export interface DatacenterBacklog {
   readonly exceedsLog: boolean;
   /** True if it has also forgotten when their keys were written, so that older values can win that resync. */
   readonly lacksTimes?: boolean | undefined;
+  /** True if a primary refuses writes to merged keys, because it has no room for them. */
+  readonly isFull?: boolean | undefined;
   /** During the resync: how many keys were sent, and how many are left, if known. */
   readonly keysCopied?: number | undefined;
   readonly keysLeft?: number | undefined;
@@ -87,6 +89,7 @@ export function sumOfBacklogs(backlogs: readonly DatacenterBacklog[]): Datacente
     ...sumOfUnsent(backlogs),
     exceedsLog: backlogs.some(({ exceedsLog }) => exceedsLog),
     lacksTimes: backlogs.some(({ lacksTimes }) => lacksTimes),
+    isFull: backlogs.some(({ isFull }) => isFull),
     keysCopied: copies.length === 0 ? undefined : copies.reduce((sum, { keysCopied }) => sum + keysCopied!, 0),
     keysLeft: copies.length === 0 || copies.some(({ keysLeft }) => keysLeft === undefined)
       ? undefined
@@ -130,6 +133,9 @@ export interface DatacenterStatus {
   /** The whole message, without a full stop. */
   readonly text: string;
 }
+
+export const FULL_BACKLOG_REMEDY =
+  "Reconnect or remove that datacenter, or add disk space, backlog_size or backlog_memory";
 
 /** A datacenter is unreachable when nothing was heard from any of its nodes for this time, ms. */
 export const SILENCE_MS = 3_000;
@@ -202,8 +208,9 @@ export function fieldsOfFigures(
 
 function describeBacklog(backlog: DatacenterBacklog | undefined): string {
   if (backlog === undefined) return "its replicas miss all writes";
-  const { writes, exceedsLog, lacksTimes } = backlog;
+  const { writes, exceedsLog, lacksTimes, isFull } = backlog;
   const waiting = `${amount(writes, "write")} ${writes === 1 ? "waits" : "wait"}`;
+  if (isFull) return `${waiting}, which fills the backlog: writes to merged keys are refused. ${FULL_BACKLOG_REMEDY}`;
   if (!exceedsLog) return waiting;
   const risk = lacksTimes ? ", in which older values can win and deleted keys can return" : "";
   return `${waiting}, more than the replication log holds: it will need a partial resync${risk}`;

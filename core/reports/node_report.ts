@@ -191,6 +191,7 @@ const link = object({
     ms: number(),
     exceedsLog: fallback(boolean(), false),
     lacksTimes: optional(boolean()),
+    isFull: optional(boolean()),
     keysCopied: orUndefined(number()),
     keysLeft: orUndefined(number()),
   })),

@@ -1,6 +1,7 @@
 import { crc32 } from "node:zlib";
 import { openTemporaryFile, type TemporaryFile } from "./deno_file_system.ts";
-import type { ArchivedBytes, LogArchive } from "./log_archive.ts";
+import type { VolumeSpace } from "./file_system.ts";
+import { type ArchivedBytes, diskShareOf, type LogArchive } from "./log_archive.ts";
 import { type Logger, messageOf } from "./logger.ts";
 
 /** The size of most blocks that replication logs archive. */
@@ -19,9 +20,17 @@ export class ArchiveFile implements LogArchive {
   /** Why the last `store` has failed. */
   problem: string | undefined;
 
-  /** `folder` is undefined for the system's temporary folder. */
-  constructor(readonly maxBytes: number, readonly folder: string | undefined, readonly logger: Logger) {}
+  /** `folder` is undefined for the system's temporary folder. With `space`, it takes only a share of that disk. */
+  constructor(
+    readonly configuredBytes: number,
+    readonly folder: string | undefined,
+    readonly logger: Logger,
+    readonly space?: () => VolumeSpace | undefined,
+  ) {}
 
+  get maxBytes(): number {
+    return Math.min(this.configuredBytes, diskShareOf(this.space?.(), this.#slotCount * SLOT_BYTES));
+  }
   get isFull(): boolean {
     return (this.#slotCount - this.#free.length) * SLOT_BYTES >= this.maxBytes;
   }

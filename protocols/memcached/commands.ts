@@ -77,6 +77,7 @@ export interface MemcachedCommand extends Command {
 
 const rows: MemcachedCommand[] = [];
 const addsData: ReadonlySet<Syntax> = new Set([Syntax.Storage, Syntax.Cas, Syntax.MetaSet, Syntax.MetaArithmetic]);
+const overwriting: ReadonlySet<string> = new Set(["set", "ms", "delete", "md"]);
 
 function row(
   name: string,
@@ -99,6 +100,7 @@ function row(
     isPlaceholder: false,
     isBrief: routing === Owner || routing === Split,
     denyOom: addsData.has(syntax),
+    overwrites: overwriting.has(name),
     expiresFrom,
     isIntercepted: expiresFrom !== undefined,
     cursorArg: undefined,

@@ -1,5 +1,5 @@
 /** A long outage between two datacenters, during which the nodes of one are restarted. */
-import { assert, assertEquals } from "@std/assert";
+import { assert, assertEquals, assertMatch } from "@std/assert";
 import { BACKLOG_FOLDER, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
 
@@ -68,9 +68,10 @@ for (const how of ["stop", "crash"] as const) {
 
 const overflows = { "in files": [1, true], "only on the other replicas": [3, false] } as const;
 for (const [where, [count, hasDisks]] of Object.entries(overflows)) {
-  Deno.test(`the later write wins after an overflow and a restart, if the times are ${where}`, async () => {
+  Deno.test(`in a cache, the later write wins after an overflow and a restart, if the times are ${where}`, async () => {
     for (const other of ["a", "z"]) {
-      const options = { hasDisks, hasBacklogFiles: hasDisks, archiveBytes: 0 };
+      const conf = { replication: "ordered", maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" } as const;
+      const options = { hasDisks, hasBacklogFiles: hasDisks, archiveBytes: 0, conf };
       const { cluster, restart, heal } = await startOutage(other, count, options);
       await using _ = cluster;
       await restart("crash");
@@ -80,6 +81,14 @@ for (const [where, [count, hasDisks]] of Object.entries(overflows)) {
     }
   });
 }
+
+Deno.test("after an overflow, a cache deletes the keys that both sides have changed", async () => {
+  const conf = { replication: "ordered", maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" } as const;
+  const { cluster, heal } = await startOutage("a", 1, { hasDisks: true, hasBacklogFiles: true, archiveBytes: 0, conf });
+  await using _ = cluster;
+  await heal();
+  assertEquals(await valuesOf(cluster, "set", "old", "counter"), Array(2).fill("[new 0 nil]"));
+});
 
 const losses = {
   "lose their data": {},
@@ -174,4 +183,38 @@ Deno.test("a cluster with one datacenter has no backlog", async () => {
   await cluster.crash(1);
   for (let i = 0; i < 40; i++) await cluster.call(0, "SET", "filler", "x".repeat(500));
   assertEquals(cluster.disks.map(({ files }) => files.stat(BACKLOG_FOLDER)), [undefined, undefined]);
+});
+
+Deno.test("a full backlog refuses the writes that it can't keep, also in scripts and across shards", async () => {
+  await using cluster = await SimCluster.start([...racks(1, 1, "a"), ...racks(1, 2, "m")], {
+    delayMs: 1,
+    splitsOnceIn: 1000,
+    heapLimitBytes: 80_000,
+    hasDisks: true,
+    hasBacklogFiles: true,
+    conf: { replication: "ordered", atomicCommands: true, backlogBytes: 60_000 },
+  });
+  await cluster.ready();
+  const keys = Array.from({ length: 8 }, (_, i) => `key${i}`);
+  const incrementAll = ["EVAL", "for _, k in ipairs(KEYS) do redis.call('INCR', k) end return 1", 8, ...keys] as const;
+  assertEquals(await cluster.call(1, ...incrementAll), "1");
+  for (const node of [1, 2]) cluster.cut(0, node);
+  const lists = keys.map((key) => `list-${key}`);
+  const lengths = lists.map(() => 0);
+  for (let round = 0; round < 40; round++, await cluster.clock.run(100)) {
+    for (const [i, list] of lists.entries()) {
+      if (/^\d+$/.test(await cluster.call(1, "RPUSH", list, "x".repeat(300)))) lengths[i]!++;
+    }
+  }
+  const full = /backlog .* is full; the request was not executed. Reconnect or remove/;
+  for (const key of keys) assertMatch(await cluster.call(1, "INCR", key), full);
+  assertMatch(await cluster.call(1, ...incrementAll), full);
+  assertEquals(await cluster.call(1, "MSET", ...keys.slice(4).flatMap((key) => [key, 5])), "OK");
+  assertEquals(await cluster.call(1, "DEL", keys[0]!), "1");
+  for (const node of [1, 2]) cluster.heal(0, node);
+  await cluster.clock.run(10_000);
+  assertEquals(await cluster.call(1, ...incrementAll), "1");
+  await cluster.clock.run(1000);
+  assertEquals(await valuesOf(cluster, ...keys), Array(2).fill("[1 2 2 2 6 6 6 6]"));
+  assertEquals(await Array.fromAsync(lists, (list) => cluster.call(0, "LLEN", list)), lengths.map(String));
 });

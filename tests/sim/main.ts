@@ -3,6 +3,7 @@ import { simulateSessions } from "../support/oracle/simulation.ts";
 import { runSpanningHistory } from "../support/spanning_history.ts";
 import { runSplitHistory } from "../support/split_history.ts";
 import { commandLineOf, integer, runSeeds } from "./command_line.ts";
+import { backlogs } from "./backlogs/main.ts";
 import { clocks } from "./clocks/main.ts";
 import { datacenters } from "./datacenters/main.ts";
 import { simulateCache } from "./eviction/simulate.ts";
@@ -62,6 +63,7 @@ const named = new Map(
     datacenters,
     homes,
     links,
+    backlogs,
     clocks,
   }),
 );

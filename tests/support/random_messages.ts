@@ -478,7 +478,7 @@ export class RandomMessages {
       })),
     }),
     reads: () => ({ type: "reads", keys: this.bytes() }),
-    shared: () => ({ type: "shared", epoch: this.integer(), position: this.integer() }),
+    shared: () => ({ type: "shared", epoch: this.integer(), position: this.integer(), received: this.integer() }),
     pull: () => ({
       type: "pull",
       epoch: this.integer(),

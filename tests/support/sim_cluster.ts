@@ -162,7 +162,8 @@ export class SimCluster extends SimWorld {
     // Another process has other random numbers.
     const { archive: _, ...parts } = machine.nodeParts(this.#seed + index + 1000 * this.started.length);
     const dataPath = this.#hasBacklogFiles ? DATA_FILE : undefined;
-    const starting = startNode({ ...conf, dataPath, backlogBytes: this.#archiveBytes ?? conf.backlogBytes }, {
+    const backlogBytes = this.#archiveBytes === undefined ? conf.backlogBytes : Math.max(1, this.#archiveBytes);
+    const starting = startNode({ ...conf, dataPath, backlogBytes }, {
       ...parts,
       ...!this.#hasBacklogFiles && { archive: new MemoryArchive(this.#archiveBytes) },
       files: this.disks[index]?.files ?? foregroundFiles,

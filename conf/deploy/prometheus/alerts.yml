@@ -166,6 +166,14 @@ groups:
           summary: "{{ $labels.instance }} can't exchange writes with {{ $labels.datacenter }}"
           description: >-
             The network between the datacenters or all nodes of the other one are down. dynomite top shows how many writes wait.
+      - alert: DynomiteBacklogFilling
+        expr: dynomite_datacenter_backlog_bytes / dynomite_datacenter_backlog_limit_bytes > 0.125
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backlog of {{ $labels.instance }} for {{ $labels.datacenter }} is filling up"
+          description: >-
+            From a quarter of its limit on, writes to merged keys can be refused. Reconnect or remove that datacenter, or add disk space.
       - alert: DynomitePeerDown
         expr: dynomite_peer_up == 0
         for: 2m

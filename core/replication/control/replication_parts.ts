@@ -47,6 +47,7 @@ export interface ReplicationOptions {
   /** See `LogNode`. True by default. */
   readonly mayDropReplies?: () => boolean;
   readonly mayBackdate?: () => boolean;
+  readonly mayCompact?: () => boolean;
   /** True if `Feature.Conditions` is allowed, as it is by default. */
   readonly mayLogConditions?: () => boolean;
   readonly sizes: LogSizes;
@@ -94,6 +95,7 @@ export interface ReplicationParts extends
   reportsLogs(node: TopologyNode): boolean;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
   onMayDiffer?(reason: string, cause?: "conflicts"): void;
+  readonly awaitsRepair?: () => boolean;
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;

@@ -67,7 +67,7 @@ function follows({ epochs }: ReadableLog, { epoch, position }: LogPrefix): boole
 
 function readEntries(log: ReadableLog, after: LogPrefix, end: LogPrefix): LogAnswer {
   const { position } = after;
-  if (position < log.oldest) return never("the logs no longer reach back that far");
+  if (position < log.intactAfter) return never("the logs no longer reach back that far");
   if (!follows(log, after) || position > end.position) return never("a shard has lost writes, or started over");
   if (position === end.position) return { type: "entries", end, bytes: NO_BYTES };
   if (position >= log.end) return NOT_YET;

@@ -12,13 +12,14 @@ import { dirname } from "node:path";
 import { BinaryError, BinaryReader, type Codec, integer, readLength, writeLength } from "../../lib/binary_codec.ts";
 import { ByteWriter } from "../../lib/bytes.ts";
 import type { FileSystem } from "../../system/file_system.ts";
+import { BACKLOG_BYTES, diskShareOf } from "../../system/log_archive.ts";
 import { type Logger, messageOf } from "../../system/logger.ts";
 
 export interface BacklogOptions {
   readonly files: FileSystem;
   readonly path: string;
-  /** The size limit for the entries of all logs. */
-  readonly maxBytes: number;
+  /** The size limit for the entries of all logs, besides that of the disk. */
+  readonly maxBytes: number | undefined;
   readonly logger: Logger;
 }
 
@@ -34,8 +35,12 @@ const FRAME_HEAD_BYTES = 8;
 export class BacklogFolder {
   /** The size of the entries in all files. */
   bytes = 0;
+  /** True if no entry may be lost to make room. The caller then has to enforce the limit. */
+  isKept: () => boolean = () => false;
   readonly #options: BacklogOptions;
   readonly #unsynced = new Set<string>();
+  /** The files that are deleted once their compacted form is fsynced. */
+  readonly #replaced: FramedFile[] = [];
   #isSyncing = false;
   #hasWarned = false;
 
@@ -43,7 +48,18 @@ export class BacklogFolder {
     this.#options = options;
   }
   get maxBytes(): number {
-    return this.#options.maxBytes;
+    return Math.min(this.configuredBytes, this.diskBytes);
+  }
+  get configuredBytes(): number {
+    return this.#options.maxBytes ?? (this.isKept() ? Infinity : BACKLOG_BYTES);
+  }
+  /** The size that the disk has room for. */
+  get diskBytes(): number {
+    const { files, path } = this.#options;
+    return diskShareOf(files.space(dirname(path)), this.bytes + this.replacedBytes);
+  }
+  get replacedBytes(): number {
+    return this.#replaced.reduce((sum, { size }) => sum + size, 0);
   }
   /** The usual size of a file. */
   get unitBytes(): number {
@@ -71,6 +87,15 @@ export class BacklogFolder {
     this.#unsynced.delete(name);
     void this.#options.files.removeInBackground(this.#pathOf(name));
   }
+  /** Takes over files of an earlier process, which may not have fsynced them. */
+  adopt(names: Iterable<string>): void {
+    for (const name of names) this.#unsynced.add(name);
+  }
+  /** Like `remove`, once all that has been written so far is fsynced. */
+  removeReplaced(files: readonly FramedFile[]): void {
+    for (const file of files) this.#replaced.push(file);
+    this.sync();
+  }
 
   /** Appends frames, and creates the file if its size is 0. Returns false if that has failed. */
   append(file: FramedFile, payloads: readonly Uint8Array[]): boolean {
@@ -89,11 +114,12 @@ export class BacklogFolder {
         size += FRAME_HEAD_BYTES + payload.length;
       }
     } catch (error) {
+      if (file.size === 0) this.remove(file.name);
       if (this.#hasWarned) return false;
       this.#hasWarned = true;
       logger.warn(
-        "failed to write the backlog for another datacenter to {path}: {reason}. Writes that don't fit in memory are " +
-          "dropped: the datacenter will need a partial resync",
+        "failed to write the backlog for another datacenter to {path}: {reason}. If it also outgrows memory, " +
+          "the datacenter will need a partial resync",
         { path, reason: messageOf(error) },
       );
       return false;
@@ -135,12 +161,13 @@ export class BacklogFolder {
 
   /** Starts to fsync what has been written. Errors are ignored, because reading checks the checksums. */
   sync(): void {
-    if (this.#isSyncing || this.#unsynced.size === 0) return;
+    if (this.#isSyncing || this.#unsynced.size + this.#replaced.length === 0) return;
     this.#isSyncing = true;
     void this.#syncAll().catch(() => {}).finally(() => this.#isSyncing = false);
   }
   async #syncAll(): Promise<void> {
     const { files, path } = this.#options;
+    const replacedCount = this.#replaced.length;
     for (const name of [...this.#unsynced]) {
       if (!this.#unsynced.delete(name)) continue;
       using file = files.open(this.#pathOf(name), "write");
@@ -148,6 +175,7 @@ export class BacklogFolder {
     }
     await files.flushFolderInBackground(path);
     await files.flushFolderInBackground(dirname(path));
+    for (const { name } of this.#replaced.splice(0, replacedCount)) this.remove(name);
   }
 }
 

@@ -29,7 +29,7 @@ export interface EndedLog {
   readonly keys: KeySelection;
 }
 type History = Pick<StoredLog, "epoch" | "hasChanged">;
-export type ReadableLog = Pick<StoredLog, "epoch" | "epochs" | "oldest" | "end" | "rangeAfter" | "headAt">;
+export type ReadableLog = Pick<StoredLog, "epoch" | "epochs" | "intactAfter" | "end" | "rangeAfter" | "headAt">;
 
 /** The ids of all logs before and after a ring change. */
 interface Succession {

@@ -10,14 +10,15 @@
  * entries that another datacenter still needs move to the *archive*. A *base* summarizes dropped entries by the last
  * position of each epoch and the newest timestamp.
  *
- * With `BacklogFiles`, the archive survives a restart. When it is full, its oldest entries are *lost*, and only the
- * times of their keys remain (key_times.ts).
+ * With `BacklogFiles`, the archive survives a restart. Compaction removes entries from it, and leaves *gaps*
+ * (compaction.ts). If it overflows nonetheless, its oldest entries are *lost*, and only the times of their keys remain
+ * (key_times.ts).
  *
  * An entry's *effects* are the deterministic commands that describe what a write did on its original primary. Its
  * *operations* are the commands that this log's replicas apply. They differ if the entry was merged into newer data.
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
-import { type ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
+import { ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import type { Effect, KeyName } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import {
@@ -34,12 +35,15 @@ import {
   positionOf,
   replyOf,
   timestampOf,
+  writeGap,
 } from "../../effects/entry_codec.ts";
 import type { Entry, EntryHead, LogBase, RequestId } from "../../effects/log_entry.ts";
+import type { ArchivedBytes } from "../../system/log_archive.ts";
 import type { BacklogFiles, LogPoint } from "./backlog_files.ts";
+import { type Compacted, Compaction, type CompactionRules } from "./compaction.ts";
 import { DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
-import { type Archiver, EntryStore } from "./entry_store.ts";
+import { type Archiver, type EntrySegment, EntryStore } from "./entry_store.ts";
 import { KeyTimes } from "./key_times.ts";
 import type { TimesPart } from "../messages/times_parts.ts";
 import type { LogMemory } from "./log_memory.ts";
@@ -62,6 +66,10 @@ const STEP_ENTRIES = 16;
 const TIMED_AT_ONCE = 5_000;
 /** A log that is restored without entries in memory takes those of this many files. */
 const RELOADED_FILES = 2;
+/** This share of the entries in memory is in the files already, so that it is fsynced when the datastore drops it. */
+const SAVED_AHEAD = 1 / 4;
+/** Segments that one call of `releaseUpTo` frees. */
+const RELEASED_AT_ONCE = 32;
 
 type KeyTest = (database: number, bytes: Uint8Array, start: number, end: number) => boolean;
 type EntryVisitor = (bytes: Uint8Array, offset: number, position: number) => void;
@@ -73,6 +81,9 @@ export class EntryLog {
   #savesAll = false;
   /** True after a write to `#files` has failed. The next drop tries again. */
   #hasFailed = false;
+  /** The last position of a gap that this log has been sent, and of any gap. */
+  #receivedGapsEnd = 0;
+  #gapsEnd = 0;
   #times: KeyTimes;
   readonly #memory: LogMemory;
   /** Size of the entries in memory. */
@@ -86,6 +97,13 @@ export class EntryLog {
    * A primary tells its followers.
    */
   lastShared = 0;
+  /**
+   * Likewise, while there is a backlog: the position up to which the other datacenters have the entries. Merging still
+   * needs them until their concurrent entries have arrived.
+   */
+  lastReceived = 0;
+  /** The datastore has stored that the entries up to this position are dropped, so a restart won't bring them back. */
+  protected storedAfter = 0;
   /** Tests whether an epoch belongs to this datacenter. Undefined if there is only one datacenter. */
   isOwn: ((epoch: number) => boolean) | undefined;
   /** False if no replica will ask which keys have changed up to this position. */
@@ -136,17 +154,33 @@ export class EntryLog {
   get oldest(): number {
     return this.#entries.oldest;
   }
+  /** The entries after this position are as they were logged, so they can be applied. */
+  get intactAfter(): number {
+    return Math.max(this.oldest, this.#gapsEnd);
+  }
+  /** The position of the `count`th entry after `position`, or `end`. Gaps in the archive don't count. */
+  forward(position: number, count = 1): number {
+    return this.#entries.forward(position, count);
+  }
+  /** Likewise, the position of the entry before `position`, or `oldest`. */
+  previous(position: number): number {
+    return this.#entries.previous(position);
+  }
   /** Summary of the entries up to `oldest`. `base` is the summary of the entries up to `after`. */
   protected oldestBase(base: LogBase): LogBase {
     return this.oldest === this.after ? base : this.#archiveBase;
   }
   at(position: number): Entry {
     const segment = this.#entries.segmentOf(position);
-    return entryCodec.read(new BinaryReader(segment.out.bytes, segment.offsetOf(position), segment.out.length));
+    const { bytes, start, end } = segment.has(position)
+      ? { bytes: segment.out.bytes, start: segment.offsetOf(position), end: segment.out.length }
+      : withGaps(segment, position - 1, 0);
+    return entryCodec.read(new BinaryReader(bytes, start, end));
   }
   /** The id and timestamp of an entry. Unlike `at`, it doesn't decode the effects, which can be large. */
   headAt(position: number): EntryHead {
     const segment = this.#entries.segmentOf(position);
+    if (!segment.has(position)) return this.at(position);
     const { out: { bytes } } = segment;
     const offset = segment.offsetOf(position);
     return {
@@ -158,10 +192,10 @@ export class EntryLog {
     const segment = this.#entries.segmentOf(position);
     return hasFlag(segment.out.bytes, segment.offsetOf(position), EntryFlags.Backdated);
   }
-  /** Decodes the entries in `(after, end]`. */
+  /** Decodes the entries in `(after, end]`, without the gaps in the archive. */
   slice(after: number, end: number = this.end): Entry[] {
     const entries: Entry[] = [];
-    for (let position = after + 1; position <= end; position++) entries.push(this.at(position));
+    this.#forEach(after, end, (bytes, offset) => entries.push(entryCodec.read(new BinaryReader(bytes, offset))));
     return entries;
   }
   /** Memory used by the entries in `(after, end]`. */
@@ -187,6 +221,7 @@ export class EntryLog {
   /** The encoded entries that follow `after` and are contiguous in memory. The last one may cross `bytesMax`. */
   rangeAfter(after: number, bytesMax: number): EntryRange {
     const segment = this.#entries.segmentOf(after + 1);
+    if (segment.positions !== undefined) return withGaps(segment, after, bytesMax);
     const { out: { bytes, length } } = segment;
     const start = segment.offsetOf(after + 1);
     let last = segment.end;
@@ -218,6 +253,7 @@ export class EntryLog {
     if (timestamp > this.newestTimestamp) this.newestTimestamp = timestamp;
     this.#addBytes(endOfEntry(bytes, offset) - offset);
     this.version.addEntry(epoch, positionOf(bytes, offset));
+    if (hasFlag(bytes, offset, EntryFlags.Gap)) this.#gapsEnd = this.#receivedGapsEnd = this.end;
     if (isRetry(bytes, offset)) this.#retried.set(originOf(bytes, offset), numberOf(bytes, offset), this.end);
   }
   #addBytes(count: number): void {
@@ -238,7 +274,10 @@ export class EntryLog {
   protected removeAfter(end: number, base: LogBase): void {
     this.#forEach(end, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.truncate(end);
+    this.#gapsEnd = Math.min(this.#gapsEnd, end);
+    this.#receivedGapsEnd = Math.min(this.#receivedGapsEnd, end);
     this.lastShared = Math.min(this.lastShared, end);
+    this.lastReceived = 0;
     const saved = Math.min(end, this.#files?.next?.after ?? 0);
     this.#files?.truncate(end);
     this.#save(saved, base);
@@ -255,9 +294,12 @@ export class EntryLog {
   protected clear(after: number, { version, timestamp }: LogBase): void {
     this.#forEach(this.after, this.end, (bytes, offset) => this.#remove(bytes, offset));
     this.#entries.clear(after);
+    this.#gapsEnd = this.#receivedGapsEnd = 0;
+    this.storedAfter = after;
     this.#files?.release(Infinity);
     this.#beginTimes(after, { version, timestamp });
     this.lastShared = Math.min(this.lastShared, after);
+    this.lastReceived = 0;
     this.#runEpoch = NaN;
     this.#clearRequests();
     this.newestTimestamp = timestamp;
@@ -297,26 +339,62 @@ export class EntryLog {
       this.#entries.drop(end);
       return this.#releaseShared(newBase);
     }
-    const files = this.#files;
-    const archive = files ?? this.#memory.archive;
     this.#archiveBase = this.oldestBase(base);
     const count = end - this.after;
     this.#entries.drop(end);
     // The entries are still in memory, so this costs less than when they are lost.
     this.#readTimes(Math.min(end, this.#times.end + 2 * count));
-    while (archive?.isFull && this.oldest < end) this.#lose(Math.min(this.#entries.firstEnd, end));
+    while ((this.#files ?? this.#memory.archive)?.isFull && this.oldest < end) {
+      this.#lose(Math.min(this.#entries.firstEnd, end));
+    }
     this.#entries.release(this.oldest);
+    this.#archive(newBase);
+  }
+  /** Moves the dropped entries, which `base` summarizes, out of memory. */
+  #archive(base: LogBase): void {
+    const [files, { archive }] = [this.#files, this.#memory];
     this.#hasFailed = false;
-    const store: Archiver = (bytes, end) =>
-      files === undefined ? this.#memory.archive?.store(bytes) : files.archived(end, bytes.length);
-    const isSaved = archive !== undefined && this.#save(this.#savesAll ? this.end : end, newBase);
-    if (!isSaved || !this.#entries.archive(store)) this.#lose(end);
+    const store: Archiver = (bytes, end) => files ? files.archived(end, bytes.length) : archive?.store(bytes);
+    const ahead = this.#savesAll ? 1 : files?.isKept ? SAVED_AHEAD : 0;
+    const end = this.after + Math.floor(ahead * (this.end - this.after));
+    const isSaved = (files ?? archive) !== undefined && this.#save(end, base);
+    if (isSaved ? !this.#entries.archive(store) : !this.isUnsaved) this.#lose(this.after);
     // Otherwise the first loss would have to store the times of the whole archive at once.
     if (isSaved && this.#times.changedCount > TIMED_AT_ONCE) files?.saveTimes(this.#times);
     files?.sync();
   }
 
   // ---- The backlog for other datacenters
+  /** True if the disk has refused entries of the backlog, which wait in memory. */
+  get isUnsaved(): boolean {
+    if (!this.#hasFailed || !this.#files?.isKept) return false;
+    const saved = Math.max(this.oldest, this.#files.next?.after ?? 0);
+    return this.#entries.lengthBetween(saved, this.after) <= this.#memory.maxBytes;
+  }
+  /** The segments that may be compacted, oldest first. A restart can return the newest ones to memory. */
+  get compactable(): readonly EntrySegment[] {
+    const segments = this.#entries.archived.slice(0, -RELOADED_FILES);
+    return segments.slice(0, segments.findLastIndex(({ end }) => end <= this.storedAfter) + 1);
+  }
+  /** True if more entries would make the backlog exceed its limit. */
+  get isOverrun(): boolean {
+    return this.oldest < this.after && this.#files?.isOverrun(this.bytes - this.#memory.maxBytes) === true;
+  }
+  /** The usual size of a segment. */
+  get segmentBytes(): number {
+    return this.#entries.segmentBytes;
+  }
+  /** Returns a pass over the `compactable` segments. */
+  compaction(rules: CompactionRules): Compaction {
+    return new Compaction(this.#entries, this.compactable, rules, (compacted) => this.#store(compacted));
+  }
+  #store(compacted: Compacted): ArchivedBytes | undefined {
+    const stored = this.#files === undefined
+      ? this.#memory.archive!.store(compacted.bytes)
+      : this.#files.replace(compacted, { after: this.oldest, base: this.#archiveBase });
+    if (stored !== undefined) this.#gapsEnd = Math.max(this.#gapsEnd, compacted.after + compacted.positions.at(-1)!);
+    return stored;
+  }
   /** Gives up the dropped entries up to `end`, although another datacenter may be missing them. */
   #lose(end: number): void {
     this.#readTimes(end);
@@ -352,8 +430,14 @@ export class EntryLog {
     if (!this.hasBacklog) return;
     if (this.sharedWithOthers() >= this.after) this.#releaseShared(base);
     this.#skipDamaged(base);
+    if (this.isUnsaved && this.oldest < this.after) this.#archive(base);
     this.advanceTimes(this.after);
     this.#files?.sync();
+  }
+  /** Frees the first segments of the backlog, if they end by `position`. The times of their keys remain. */
+  releaseUpTo(position: number): void {
+    const last = this.compactable.slice(0, RELEASED_AT_ONCE).findLast(({ end }) => end <= position);
+    if (last !== undefined) this.#lose(last.end);
   }
   /** Gives up the archive if one of its files can't be read any more. */
   #skipDamaged(base: LogBase): void {
@@ -363,7 +447,7 @@ export class EntryLog {
     this.#entries.release(this.after);
     this.#files.release(this.after, this.#times);
   }
-  /** Writes the entries up to `end` to the files. Returns false if that has failed, which loses the archive. */
+  /** Writes the entries up to `end` to the files. Returns false if that has failed, which may lose the archive. */
   #save(end: number, base: LogBase): boolean {
     const files = this.#files;
     if (files === undefined) return true;
@@ -376,6 +460,7 @@ export class EntryLog {
       const entries = { bytes: segment.out.bytes, start: from, end: to, count: last - start.after };
       if (files.append(start, entries, this.baseAt(last, start.base, start.after), from === 0)) continue;
       this.#hasFailed = true;
+      if (this.isUnsaved) return false;
       if (this.oldest < this.after) this.#lose(this.after);
       files.release(Infinity);
       return false;
@@ -402,15 +487,22 @@ export class EntryLog {
     add: (entry: Uint8Array) => void,
   ): LogBase {
     const files = this.#files;
+    if (files !== undefined && !storesEntries && entries.length > 0) {
+      // A server retains the first entries of an outage, even if the files have been compacted since.
+      const end = pointAfter(point, entries);
+      if (files.isCompactedAfter(point.after, end)) [point, entries] = [end, []];
+    }
     this.clear(point.after, point.base);
     const version = new VersionVector(point.base.version);
     for (const bytes of files === undefined ? [] : entries) version.addEntry(epochOf(bytes, 0), positionOf(bytes, 0));
     this.#beginTimes(0, { version: [], timestamp: 0 });
     files?.loadTimes(this.#times, ({ end, lastId }) => end <= point.after + entries.length && version.has(lastId));
-    const segments = files?.load(point) ?? [];
+    const segments = files?.load(point, point.after + entries.length) ?? [];
+    this.#gapsEnd = segments.findLast(({ hasGaps }) => hasGaps)?.end ?? 0;
     this.#savesAll = !storesEntries && segments.length > 0;
     // A replica without entries in memory would be sent those of its primary, in place of its own backlog.
-    const reloaded = this.#savesAll && entries.length === 0 ? segments.splice(-RELOADED_FILES) : [];
+    const kept = Math.max(segments.length - RELOADED_FILES, 1 + segments.findLastIndex(({ positions }) => positions));
+    const reloaded = this.#savesAll && entries.length === 0 ? segments.splice(kept) : [];
     const { after, base } = reloaded[0] ?? point;
     if (reloaded.length > 0) {
       this.#entries.clear(after);
@@ -442,10 +534,6 @@ export class EntryLog {
   backlogBytes(position: number): number {
     return this.#entries.lengthBetween(Math.max(position, this.oldest), this.end);
   }
-  /** The size at which a backlog begins to lose entries. All logs of the node share it. */
-  get backlogBytesMax(): number {
-    return Math.max(this.#memory.maxBytes, (this.#files ?? this.#memory.archive)?.maxBytes ?? 0);
-  }
 
   /** The times of the keys. They cover all lost entries, and may lag behind the archived ones. */
   get times(): KeyTimes {
@@ -453,7 +541,9 @@ export class EntryLog {
   }
   /** Continues the times by one step toward the position `end`. Returns false once they have reached it. */
   advanceTimes(end: number): boolean {
-    this.#readTimes(Math.min(end, this.#times.end + TIMED_AT_ONCE));
+    if (this.isOwn !== undefined && this.#times.end < end) {
+      this.#readTimes(Math.min(end, this.forward(this.#times.end, TIMED_AT_ONCE)));
+    }
     return this.isOwn !== undefined && this.#times.end < end;
   }
   #readTimes(end: number): void {
@@ -463,7 +553,8 @@ export class EntryLog {
   addTimes(times: KeyTimes, end: number): void {
     const { isOwn } = this;
     if (isOwn === undefined) return;
-    this.#forEach(times.end, end, (bytes, offset) => times.add(bytes, offset, isOwn(epochOf(bytes, offset))));
+    this.#forEach(times.end, end, (bytes, offset, at) => times.add(bytes, offset, isOwn(epochOf(bytes, offset)), at));
+    times.end = Math.max(times.end, end);
   }
   /** Continues `copies` with the values that resyncs have brought, in the entries that `times` doesn't cover yet. */
   addCopies(copies: KeyTimes): void {
@@ -502,12 +593,18 @@ export class EntryLog {
       visit(effects, timestampOf(bytes, offset), epochOf(bytes, offset), position, positionOf(bytes, offset));
     });
   }
-  /** Calls `visit` for each entry in `(after, end]`. */
+  /** Calls `visit` for each entry in `(after, end]`, except for the gaps in the archive. */
   #forEach(after: number, end: number, visit: EntryVisitor): void {
     for (let position = after + 1; position <= end;) {
       const segment = this.#entries.segmentOf(position);
       const { out: { bytes }, offsets, after: first } = segment;
       const last = Math.min(end, segment.end);
+      if (segment.positions !== undefined) {
+        for (let index = segment.indexOf(position), stop = segment.indexOf(last + 1); index < stop; index++) {
+          visit(bytes, offsets[index]!, segment.positionAt(index));
+        }
+        position = last + 1;
+      }
       while (position <= last) {
         const next = Math.min(position + READ_AHEAD_ENTRIES, last + 1);
         this.#readAhead(bytes, segment.offsetOf(position), segment.offsetOf(next));
@@ -546,7 +643,7 @@ export class EntryLog {
 
   /** The log can name every key that changed after this position. */
   get namesAfter(): number {
-    return this.#dropped.after;
+    return Math.max(this.#dropped.after, this.#receivedGapsEnd);
   }
   /** Returns the operations that replicas apply for an entry. The next call reuses the list. */
   operationsAt(position: number): EffectList {
@@ -565,7 +662,7 @@ export class EntryLog {
    * dropped or because of a keyless effect such as FLUSHALL. `only` filters the effects.
    */
   changedKeys(after: number, only?: (effect: EffectList) => boolean): Set<string> | undefined {
-    if (after < this.#dropped.after) return undefined;
+    if (after < this.namesAfter) return undefined;
     const names = new Set<string>();
     if (after < this.after) this.#dropped.forEach(after, (database, key) => names.add(nameOf(database, key)));
     return this.#collectNames(Math.max(after, this.after), this.end, names, only) ? names : undefined;
@@ -576,6 +673,7 @@ export class EntryLog {
    * entries between the steps.
    */
   *changedKeysInSteps(after: number, only?: (effect: EffectList) => boolean): Generator<void, Set<string> | undefined> {
+    if (after < this.#receivedGapsEnd) return undefined;
     const names = new Set<string>();
     // Backwards, so that the names of dropped entries are read only once.
     let { end } = this;
@@ -594,7 +692,7 @@ export class EntryLog {
    * with `changedKeys`.
    */
   knowsChangedKeys(after: number): boolean {
-    return after >= this.#dropped.after && this.#collectNames(Math.max(after, this.after), this.end, undefined);
+    return after >= this.namesAfter && this.#collectNames(Math.max(after, this.after), this.end, undefined);
   }
   /**
    * Adds the keys that the entries in `(after, end]` changed to `names`. Without the filter `only`, returns false if
@@ -690,6 +788,35 @@ export class EntryLog {
   wasRetried(request: RequestId): boolean {
     return this.#retried.count > 0 && this.#retried.get(request) !== undefined;
   }
+}
+
+/**
+ * Like `rangeAfter`, for a compacted segment. A gap takes the epoch and the timestamp of the next entry, and the
+ * position 0, which adds nothing to a version vector.
+ */
+function withGaps(segment: EntrySegment, after: number, bytesMax: number): EntryRange {
+  const [{ bytes }, out] = [segment.out, new ByteWriter()];
+  let position = after;
+  for (
+    let index = segment.indexOf(after + 1);
+    position === after || (out.length < bytesMax && position < segment.end);
+  ) {
+    const offset = segment.offsets[index]!;
+    if (++position < segment.positionAt(index)) {
+      writeGap(out, epochOf(bytes, offset), 0, Math.max(1, timestampOf(bytes, offset)));
+    } else {
+      out.copy(bytes, offset, endOfEntry(bytes, offset));
+      index++;
+    }
+  }
+  return { bytes: out.bytes, start: 0, end: out.length, count: position - after };
+}
+
+function pointAfter({ after, base }: LogPoint, entries: readonly Uint8Array[]): LogPoint {
+  const version = new VersionVector(base.version);
+  for (const bytes of entries) version.addEntry(epochOf(bytes, 0), positionOf(bytes, 0));
+  const timestamp = entries.reduce((newest, bytes) => Math.max(newest, timestampOf(bytes, 0)), base.timestamp);
+  return { after: after + entries.length, base: { version: version.ids, timestamp } };
 }
 
 function isRetry(bytes: Uint8Array, offset: number): boolean {

@@ -7,7 +7,8 @@
  *     ^oldest       ^after                 ^end
  *
  * Followers are sent contiguous slices of a segment. Dropped entries can move to an archive, from which other
- * datacenters can still receive them.
+ * datacenters can still receive them. A *compacted* segment has entries for only some of its positions, always
+ * including the last (compaction.ts).
  */
 import { assert } from "../../lib/assert.ts";
 import { ByteWriter, type Loans } from "../../lib/bytes.ts";
@@ -23,17 +24,27 @@ const SPARE_PART = 1 / 4;
 /** Number of archived segments that are cached in memory (LRU). */
 const LOADED_MAX = 4;
 
+export interface Amount {
+  readonly bytes: number;
+  readonly count: number;
+}
+
 export class EntrySegment {
   /** Empty if the segment is archived. */
   out: ByteWriter;
   /** Counts the links that are still sending from this segment, which can't be reused until they finish. */
   readonly loans: Loans = { count: 0 };
   archived: ArchivedBytes | undefined;
-  /** Where each entry begins: `offsets[0, count)`. */
+  /** Where each entry begins: `offsets[0, entryCount)`. */
   offsets = new Uint32Array(8);
+  /** The number of positions. */
   count = 0;
-  /** The position before its first entry. */
+  /** The position before its first one. */
   after = 0;
+  /** Only if it is compacted: the position of each entry, minus `after`. */
+  positions: Uint32Array | undefined = undefined;
+  /** The entries that only a later overwrite could remove. Undefined until a compaction has read the segment. */
+  merged: Amount | undefined = undefined;
 
   constructor(capacity: number) {
     this.out = new ByteWriter(capacity);
@@ -55,14 +66,47 @@ export class EntrySegment {
   get end(): number {
     return this.after + this.count;
   }
-  /** The offset of the entry at `position`, or the end of the data if `position` is past the last entry. */
+  get entryCount(): number {
+    return this.positions?.length ?? this.count;
+  }
+  get length(): number {
+    return (this.archived ?? this.out).length;
+  }
+  /** The offset of the first entry from `position` on, or the end of the data if there is none. */
   offsetOf(position: number): number {
-    return position > this.end ? (this.archived ?? this.out).length : this.offsets[position - this.after - 1]!;
+    return position > this.end ? this.length : this.offsets[this.indexOf(position)]!;
+  }
+  /** The index of the first entry from `position` on. */
+  indexOf(position: number): number {
+    const { positions, after } = this;
+    if (positions === undefined) return position - after - 1;
+    let [low, high] = [0, positions.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (after + positions[middle]! < position) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+  positionAt(index: number): number {
+    return this.after + (this.positions?.[index] ?? index + 1);
+  }
+  /** False if compaction has removed the entry at this position of the segment. */
+  has(position: number): boolean {
+    return this.positions === undefined || this.positionAt(this.indexOf(position)) === position;
   }
 }
 
 /** Stores a segment outside of memory. Returns undefined if that has failed. */
 export type Archiver = (bytes: Uint8Array, end: number) => ArchivedBytes | undefined;
+
+/** A segment outside of memory. */
+export type StoredSegment = Pick<EntrySegment, "after" | "offsets" | "positions" | "archived">;
+
+function segmentFrom({ after, offsets, positions, archived }: StoredSegment): EntrySegment {
+  const count = positions?.at(-1) ?? offsets.length;
+  return Object.assign(new EntrySegment(0), { after, offsets, positions, archived, count });
+}
 
 export class EntryStore {
   /** The entries up to this position were dropped. */
@@ -121,6 +165,24 @@ export class EntryStore {
     }
     return low;
   }
+  /** The position of the `count`th entry after `position`, or `end`. It reads nothing from the archive. */
+  forward(position: number, count: number): number {
+    if (position >= this.after) return Math.min(this.end, position + count);
+    for (let index = this.#indexOf(position + 1); index < this.#segments.length; index++) {
+      const segment = this.#segments[index]!;
+      const first = segment.indexOf(Math.max(position, segment.after) + 1);
+      if (first + count <= segment.entryCount) return segment.positionAt(first + count - 1);
+      count -= segment.entryCount - first;
+    }
+    return this.end;
+  }
+  /** The position of the last entry before `position`, or `oldest`. It reads nothing from the archive. */
+  previous(position: number): number {
+    if (position > this.after) return position - 1;
+    const segment = this.#segments[this.#indexOf(position)]!;
+    const index = segment.indexOf(position);
+    return Math.max(this.oldest, index === 0 ? segment.after : segment.positionAt(index - 1));
+  }
   /** Memory used by the entries in `(after, end]`. */
   bytesBetween(after: number, end: number): number {
     return (end - after) * OFFSET_BYTES + this.lengthBetween(after, end);
@@ -151,10 +213,8 @@ export class EntryStore {
     return true;
   }
   /** Puts archived segments in front of a log from which nothing has been dropped since `clear`. */
-  restore(segments: readonly Pick<EntrySegment, "after" | "offsets" | "archived">[]): void {
-    const restored = segments.map(({ after, offsets, archived }) =>
-      Object.assign(new EntrySegment(0), { after, offsets, archived, count: offsets.length })
-    );
+  restore(segments: readonly StoredSegment[]): void {
+    const restored = segments.map(segmentFrom);
     assert((restored.at(-1)?.end ?? this.oldest) === this.#segments[0]!.after, "the archive ends where memory begins");
     this.#segments = restored.concat(this.#segments);
     this.oldest = this.#segments[0]!.after;
@@ -185,6 +245,28 @@ export class EntryStore {
   }
 
   // ---- The archive
+  get segmentBytes(): number {
+    return this.#segmentBytes;
+  }
+  /** The archived segments, oldest first. */
+  get archived(): readonly EntrySegment[] {
+    return this.#segments.slice(0, this.#segments.findLastIndex(({ archived }) => archived !== undefined) + 1);
+  }
+  has(segment: EntrySegment): boolean {
+    const { end } = segment;
+    return end > this.oldest && end <= this.end && this.#segments[this.#indexOf(end)] === segment;
+  }
+  /** Replaces consecutive archived segments with their compacted form. */
+  replace(segments: readonly EntrySegment[], compacted: StoredSegment): EntrySegment {
+    const segment = segmentFrom(compacted);
+    assert(
+      segments.every((old) => this.has(old)) && segment.end === segments.at(-1)!.end,
+      "compaction keeps positions",
+    );
+    this.#segments.splice(this.#indexOf(segments[0]!.end), segments.length, segment);
+    for (const { archived } of segments) this.#delete(archived!);
+    return segment;
+  }
   #archive(segment: EntrySegment, store: Archiver): boolean {
     const { out } = segment;
     segment.archived = store(out.bytes.subarray(0, out.length), segment.end);
@@ -194,12 +276,12 @@ export class EntryStore {
     return true;
   }
   /** Reads an archived segment back into memory. */
-  #load({ offsets, count, after }: EntrySegment, archived: ArchivedBytes): EntrySegment {
+  #load({ offsets, positions, count, after }: EntrySegment, archived: ArchivedBytes): EntrySegment {
     const segment = this.#loaded.get(archived) ?? new EntrySegment(0);
     if (segment.out.length === 0) {
       segment.out.bytes = archived.read();
       segment.out.length = archived.length;
-      Object.assign(segment, { offsets, count, after });
+      Object.assign(segment, { offsets, positions, count, after });
     }
     // Reinserting keeps the map in LRU order.
     this.#loaded.delete(archived);
@@ -216,7 +298,8 @@ export class EntryStore {
   truncate(end: number): void {
     assert(end >= this.after, "dropped entries are never truncated");
     this.end = end;
-    while (this.#segments.length > 1 && this.#segments.at(-1)!.after >= end) this.#segments.pop();
+    const segments = this.#segments;
+    while (segments.length > 1 && segments.at(-1)!.after >= end && !segments.at(-2)!.positions) segments.pop();
     const last = this.#last = this.#segments.at(-1)!;
     if (last.archived !== undefined) {
       last.out = this.#load(last, last.archived).out;

@@ -15,7 +15,15 @@ import type { ByteWriter } from "../../lib/bytes.ts";
 import { isAtNote } from "../../effects/conditions.ts";
 import { type Effect, EffectKind, type EntryId, EVICTED, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
+import {
+  addEffects,
+  addOperations,
+  EntryFlags,
+  epochOf,
+  hasFlag,
+  positionOf,
+  timestampOf,
+} from "../../effects/entry_codec.ts";
 import type { Flush, TimesHead } from "../messages/times_parts.ts";
 import { isNewer } from "./key_changes.ts";
 import { NameTable, NO_RECORD, type TableMemory } from "./name_table.ts";
@@ -144,11 +152,12 @@ export class KeyTimes implements TimesHead {
 
   // ---- Entries
   /** Adds the next entry of the log, which is borrowed. */
-  add(bytes: Uint8Array, offset: number, isOwn: boolean): void {
+  add(bytes: Uint8Array, offset: number, isOwn: boolean, position: number = this.end + 1): void {
     const timestamp = timestampOf(bytes, offset);
     const stamp = { timestamp, epoch: epochOf(bytes, offset), position: positionOf(bytes, offset) };
     this.lastId = stamp;
-    this.end++;
+    this.end = position;
+    if (hasFlag(bytes, offset, EntryFlags.Incomplete)) this.#forget(position, timestamp);
     const effects = this.#effects;
     effects.borrow(bytes);
     addEffects(bytes, offset, effects);

@@ -84,6 +84,7 @@ const outcome = union<Outcome>({
   locked: {},
   queued: {},
   notAtHome: {},
+  backlogFull: {},
 });
 
 /** `Progress` on the wire: the followers' resync rates come last. */
@@ -309,7 +310,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
   sample: { end: integer, keyCount: integer, keys: list(struct<SampledKey>({ rank: integer, bytes: integer })) },
   barrier: { epoch: integer, number: integer },
   barrierEnd: { epoch: integer, number: integer, version: list(entryId) },
-  shared: { epoch: integer, position: integer },
+  shared: { epoch: integer, position: integer, received: added(integer) },
   reads: { keys: byteString },
   lease: { epoch: integer, number: integer, ms: integer },
   leased: { epoch: integer, number: integer, ms: integer },

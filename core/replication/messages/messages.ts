@@ -475,7 +475,13 @@ export type Message =
     readonly times?: TimesPart | undefined;
   }
   /** From a primary to a follower: the other datacenters no longer need the entries up to `position`. */
-  | { readonly type: "shared"; readonly epoch: number; readonly position: number }
+  | {
+    readonly type: "shared";
+    readonly epoch: number;
+    readonly position: number;
+    /** `EntryLog.lastReceived`. */
+    readonly received?: number | undefined;
+  }
   /** In a resumed resync: names of keys that the primary has. The replica answers with `wanted`. */
   | { readonly type: "offer"; readonly number: number; readonly epoch: number; readonly keys: readonly KeyName[] }
   /** The keys of an `offer` that the replica is missing, as indexes into `offer.keys`. */
@@ -591,7 +597,9 @@ export type Outcome =
   /** A `detailed` request is waiting for a locked key. Requests of other clients needn't wait for its final outcome. */
   | { readonly type: "queued" }
   /** Not executed: one of the keys has another home, or is moving. The rule has reached the coordinator by now. */
-  | { readonly type: "notAtHome" };
+  | { readonly type: "notAtHome" }
+  /** Not executed: the backlog for another datacenter has no room for this write to a merged key. */
+  | { readonly type: "backlogFull" };
 
 /** True for the messages that others may overtake on the way to another datacenter. They keep their own order. */
 export function isBulk({ type }: Message): boolean {

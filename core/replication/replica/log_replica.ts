@@ -178,7 +178,10 @@ export class LogReplica implements SharedReplica {
     if (this.isPrimary) {
       this.primary.flush();
       if (this.replicaSet.remote.length > 0) this.datacenters.flush();
-    } else this.follower.flush();
+    } else {
+      this.follower.flush();
+      if (this.role.kind === RoleKind.Follower) this.datacenters.onFollowed();
+    }
   }
   /** Called when the datastore may have finished an fsync. */
   synced(): void {
@@ -241,7 +244,11 @@ export class LogReplica implements SharedReplica {
     if (this.#wasReportedUnfit !== this.isUnfit) this.votesChanged();
     this.reads.retry();
     this.coordinator.vote.retry();
-    if (this.node.isDatastoreDown) return;
+    if (this.node.isDatastoreDown) {
+      // The backlog may be what fills its disk. The primary has one too, and sends it once there is room.
+      if (!this.isPrimary && this.known.live !== undefined && this.log.isOverrun) this.log.releaseUpTo(Infinity);
+      return;
+    }
     this.log.releaseShared();
     this.witnesses.tick();
     this.datacenters.watch();

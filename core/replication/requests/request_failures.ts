@@ -2,6 +2,7 @@
 import { Consistency, majority } from "../../pipeline/consistency.ts";
 import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
+import { FULL_BACKLOG_REMEDY } from "../../reports/datacenter_status.ts";
 import type { LogNode } from "../replica/base/log_node.ts";
 import type { LogReplicaSet } from "../cluster/log_types.ts";
 import { describeReplica, isDown, ReplicaFailures } from "./replica_failures.ts";
@@ -48,6 +49,13 @@ export function notAtHome(wasSent: boolean): Failure {
   return wasSent
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
     : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, AWAY_ACTION);
+}
+/** The error for a write to a merged key that couldn't be kept for another datacenter. `wasSent` is as for `locked`. */
+export function backlogFull(wasSent: boolean): Failure {
+  const text = "The backlog of writes to merged keys that another datacenter lacks is full";
+  return wasSent
+    ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
+    : new Failure(FailureKind.Storage, "Dynomite", `${text}; the request was not executed. ${FULL_BACKLOG_REMEDY}`);
 }
 /** The `Failure.action` of a request that wasn't executed because its key has another home. */
 export const AWAY_ACTION = "isn't the home of a key";

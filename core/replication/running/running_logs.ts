@@ -10,6 +10,7 @@ import type { ClientCommand } from "../../effects/effect.ts";
 import type { RequestId } from "../../effects/log_entry.ts";
 import type { ReplySink } from "../../pipeline/reply.ts";
 import { LogCoordinator } from "../requests/log_coordinator.ts";
+import { Backlogs } from "./backlogs.ts";
 import { BacklogFiles } from "../log/backlog_files.ts";
 import { BacklogFolder } from "../log/backlog_folder.ts";
 import { LogMemory } from "../log/log_memory.ts";
@@ -34,7 +35,8 @@ export class RunningLogs implements Flushable {
   readonly heartbeats: Heartbeats;
   readonly input: PeerInput;
   readonly ending: EndingLogs;
-  readonly backlogs: BacklogFolder | undefined;
+  readonly backlogFolder: BacklogFolder | undefined;
+  readonly backlogs: Backlogs;
   isStopped = false;
 
   readonly #options: RunningLogsOptions;
@@ -62,7 +64,15 @@ export class RunningLogs implements Flushable {
     this.input = new PeerInput(node, table, this.heartbeats, this);
     this.ending = new EndingLogs(node, table, this);
     this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive, sizes.keyTimes);
-    this.backlogs = options.backlog && new BacklogFolder(options.backlog);
+    const folder = this.backlogFolder = options.backlog && new BacklogFolder(options.backlog);
+    const mayCompact = () => options.mayCompact?.() !== false;
+    this.backlogs = new Backlogs({
+      node,
+      folder,
+      archive: options.archive,
+      replicas: () => table.replicas,
+      mayCompact,
+    });
     this.#datastoreRestarts = datastore.restarts;
   }
 
@@ -102,7 +112,9 @@ export class RunningLogs implements Flushable {
         this.#memory,
         coordinator,
         this.#options.halt ?? halt,
-        this.backlogs && replicaSet.remote.length > 0 ? new BacklogFiles(this.backlogs, replicaSet.id) : undefined,
+        this.backlogFolder && replicaSet.remote.length > 0
+          ? new BacklogFiles(this.backlogFolder, replicaSet.id)
+          : undefined,
       );
       coordinator.replica = replica;
       table.addReplica(replica);
@@ -114,7 +126,7 @@ export class RunningLogs implements Flushable {
       // Clients are waiting for the first primary.
       if (initial.type === "shared" && replicaSet.replicas[0] === self) this.#after(0, () => replica.election.start());
     }
-    this.backlogs?.keepOnly(table.replicas.map(({ replicaSet }) => replicaSet.id));
+    this.backlogFolder?.keepOnly(table.replicas.map(({ replicaSet }) => replicaSet.id));
     this.#addRemote();
   }
   #findNeighbors(): void {
@@ -270,6 +282,7 @@ export class RunningLogs implements Flushable {
     const isDown = (peer: number) => this.node.isDown(peer);
     for (const coordinator of this.table.withRemote()) if (!coordinator.isFrozen) coordinator.resend(isDown);
     for (const replica of this.table.replicas) if (!replica.coordinator.isFrozen) replica.tick();
+    this.node.accepted = this.backlogs.tick();
     // A guest's primary would evict the keys of another datacenter.
     this.node.datastoreMemory?.postponeEvictions(this.node.eviction?.isGuest === true);
     if (this.node.datastoreMemory?.relieve()) this.#options.tick.schedule(this);

@@ -39,6 +39,16 @@ export interface RedisCommand extends Command {
 const TEST_REFUSAL = "not allowed; it is for tests, and the option enable_debug_command allows it";
 /** Number of rows for commands that a datastore has and this program doesn't know. Statistics reserve them too. */
 const SPARE_ROWS = 500;
+const overwriting: ReadonlySet<string> = new Set([
+  "set",
+  "setex",
+  "psetex",
+  "mset",
+  "getset",
+  "del",
+  "unlink",
+  "getdel",
+]);
 
 export class CommandTable {
   /** The dialect of the datastore whose commands the table contains. */
@@ -375,6 +385,7 @@ function buildRow(
     cursorArg,
     byPrimary: name === "watch" ? "watch" : isBlockingRow ? "block" : undefined,
     denyOom: metadata.flags.includes("denyoom"),
+    overwrites: overwriting.has(name),
     isDeniedInScripts: metadata.flags.includes("noscript"),
     expiresFrom,
     refusal,

@@ -2,7 +2,7 @@
 import { SeededRandom } from "../../../core/system/random.ts";
 
 export const stores = ["embedded", "file", "redis", "memcached", "memcached-server"] as const;
-/** With `spill`, the backlog outgrows memory. With `overflow`, it also outgrows its limit. */
+/** With `spill`, the backlog outgrows memory, and is compacted if it is in files. With `overflow`, it loses entries. */
 export const faults = ["cut", "relay", "restart", "failover", "skew", "overflow", "spill"] as const;
 export type Fault = typeof faults[number];
 

@@ -15,6 +15,8 @@ const SKEW_MS = 400;
 /** An eighth of it is for the log: about 150 entries. */
 const SMALL_HEAP_BYTES = 80_000;
 const SMALL_BACKLOG_BYTES = 2_000;
+/** It has room for all writes that a run doesn't overwrite. */
+const COMPACTED_BACKLOG_BYTES = 130_000;
 
 export class Datacenters implements AsyncDisposable {
   readonly testsAgain = true;
@@ -28,6 +30,7 @@ export class Datacenters implements AsyncDisposable {
   static async start(plan: Plan, seed: number, random: SeededRandom): Promise<Datacenters> {
     const names = ["asia", "eu", "us"].slice(0, plan.datacenters);
     if (plan.isMirrored) names.reverse();
+    const overflows = plan.faults.includes("overflow");
     const cluster = await SimCluster.start(names.flatMap((name) => racks(plan.racks, 1, name)), {
       seed,
       delayMs: 1,
@@ -36,12 +39,15 @@ export class Datacenters implements AsyncDisposable {
       hasDisks: plan.store === "file",
       hasRedis: plan.store === "redis",
       hasMemcached: plan.store === "memcached-server",
-      hasBacklogFiles: plan.store !== "embedded" && plan.store !== "memcached",
+      // Only the files of a cache lose entries.
+      hasBacklogFiles: plan.store === "file" || plan.store === "memcached-server" ||
+        (plan.store === "redis" && !overflows),
       ...plan.faults.includes("spill") && { heapLimitBytes: SMALL_HEAP_BYTES },
-      ...plan.faults.includes("overflow") &&
-        { heapLimitBytes: SMALL_HEAP_BYTES, archiveBytes: seed % 2 * SMALL_BACKLOG_BYTES },
+      ...overflows && { heapLimitBytes: SMALL_HEAP_BYTES, archiveBytes: seed % 2 * SMALL_BACKLOG_BYTES },
       conf: {
         replication: "ordered",
+        ...overflows && plan.store === "file" && { maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" },
+        ...plan.faults.includes("spill") && { backlogBytes: COMPACTED_BACKLOG_BYTES },
         holdUpgrade: plan.isHeld === true,
         readConsistency: Consistency.Quorum,
         writeConsistency: Consistency.Quorum,

@@ -55,7 +55,7 @@ export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   async start(machine: Machine): Promise<void> {
     machine.start();
     const isReady = () => machine.node !== undefined && machine.node.insight.whyNotReady() === undefined;
-    assert(await this.until(isReady, 120_000), machine.process!.error);
+    assert(await this.until(isReady, 120_000), machine.process!.error ?? machine.node?.insight.whyNotReady());
   }
   /** Resolves when no ring change is left to do. */
   async settle(): Promise<void> {

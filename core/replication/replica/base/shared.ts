@@ -104,3 +104,8 @@ export interface ReplicaCoordinator {
   /** Resends pending requests, because the primary has changed. */
   resend(): void;
 }
+
+/** True if the datastore may drop any key, so that clients expect keys to be missing. */
+export function isCache({ datastore, node }: Pick<SharedReplica, "datastore" | "node">): boolean {
+  return datastore.isCache || node.datastoreMemory?.isCache === true;
+}

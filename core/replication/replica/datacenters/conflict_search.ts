@@ -63,10 +63,12 @@ export class ConflictSearch {
   }
   /** Searches the next batch of entries. */
   step(clock: Pick<Clock, "now">): void {
-    const end = Math.max(this.#log.oldest, this.#unsearched - SEARCHED_AT_ONCE);
+    let left = SEARCHED_AT_ONCE;
     const examineNext = () => {
-      if (this.#unsearched <= end) return false;
-      this.#examine(this.#log.at(this.#unsearched), this.#unsearched--);
+      if (this.isDone || left-- === 0) return false;
+      const position = this.#unsearched;
+      this.#unsearched = this.#log.previous(position);
+      this.#examine(this.#log.at(position), position);
       return true;
     };
     runSlice(examineNext, clock, STEP_MS);

@@ -85,6 +85,7 @@ export class KeyIndex {
   /** The index covers the entries in `(#after, #end]`. */
   #after = 0;
   #end = 0;
+  #removedCount = 0;
   /** The entries up to `#after`, once they have been needed. */
   #unindexed: readonly EntryId[] | undefined;
   /** All entries that aren't in the index are older than this timestamp. */
@@ -104,6 +105,7 @@ export class KeyIndex {
   }
   #begin(position: number): void {
     this.#keys = new ChangeChains();
+    this.#removedCount = 0;
     this.flushes.clear();
     this.swaps.clear();
     this.#lastChanges.clear();
@@ -113,6 +115,13 @@ export class KeyIndex {
     this.last = this.conditioned = this.read = NEVER;
     this.isBehind = false;
     this.#after = this.#end = position;
+  }
+
+  /** Empties the index once compaction has removed most of its entries. Until then, their positions are gaps. */
+  onRemoved(count: number): void {
+    const log = this.#log;
+    this.#removedCount += count;
+    if (this.#removedCount > 0 && log.forward(log.oldest, this.#removedCount) === log.end) this.reset();
   }
 
   /** The result is valid until more entries are indexed. */
@@ -320,7 +329,7 @@ export class KeyIndex {
     const log = this.#log;
     if (this.#end < log.oldest) this.reset();
     this.#keys.trim();
-    const end = Math.min(log.end, this.#end + countMax);
+    const end = log.forward(this.#end, countMax);
     log.forEachEffects(this.#end, end, this.#addLogged);
     this.#end = end;
     this.isBehind = end < log.end;
@@ -363,7 +372,7 @@ export class KeyIndex {
     while ((this.#since > timestamp || after > position) && after > log.oldest) {
       const entry = log.headAt(after);
       if (log.isNewestAt(entry, after)) this.#since = entry.timestamp;
-      after--;
+      after = log.previous(after);
     }
     if (after === this.#after) return;
     // At least double the indexed range, so that a few rebuilds are enough to cover the whole log.

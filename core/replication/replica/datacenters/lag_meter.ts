@@ -93,9 +93,10 @@ export class LagMeter {
   #endOf(counters: readonly BacklogCounter[]): number {
     return Math.min(...counters.map(({ after }) => after));
   }
-  /** The end of the entries that are older than `ms`. */
+  /** The end of the entries that are older than `ms`. A compacted backlog counts whole: it may be older than the node. */
   #endBefore(ms: number): number {
     const { log, node: { timestamps } } = this.#replica;
+    if (log.intactAfter > log.oldest) return log.oldest;
     let [first, last] = [log.oldest, log.end];
     while (first < last) {
       const middle = Math.ceil((first + last) / 2);

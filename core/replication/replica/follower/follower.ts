@@ -106,8 +106,10 @@ export class Follower {
       else if (this.#follows(from, epoch)) this.#replica.leaveEpoch();
     });
   }
-  onShared(from: number, { epoch, position }: Message & { type: "shared" }): void {
-    if (this.#follows(from, epoch)) this.#replica.log.lastShared = position;
+  onShared(from: number, { epoch, position, received = 0 }: Message & { type: "shared" }): void {
+    if (!this.#follows(from, epoch)) return;
+    this.#replica.log.lastShared = position;
+    this.#replica.log.lastReceived = received;
   }
   /** Batches small entries that nothing is waiting for, to save round trips to the server. */
   #collect({ isAwaited, entries: { count, start, end } }: Append, isAccepted: boolean): void {

@@ -35,6 +35,8 @@ export class FollowerProgress {
   standing: Standing = Standing.Incomplete;
   /** The last entry that was sent. */
   sent: number;
+  /** It only logs the entries up to this position, because its data has them or gets them in a resync. */
+  applyAfter = 0;
   /** When it was last sent a round. */
   sentAt = -Infinity;
   /** True if it has coordinated a request of the next round. */
@@ -57,8 +59,9 @@ export class FollowerProgress {
   end = 0;
   round = -1;
   remembersRequests = false;
-  /** The position in its last `shared` message. */
+  /** The positions in its last `shared` message. */
   shared = 0;
+  received = 0;
   /** Positions of unsent entries with large requests that the follower's own node coordinated, and so already has. */
   readonly own = new Set<number>();
   /** The follower's resync, if it needed one. */

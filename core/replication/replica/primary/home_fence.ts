@@ -4,7 +4,7 @@
  * so the primary accepts no more requests for them. The answer needs a majority, whose replicas have then stored the
  * rule, so no later primary does either.
  */
-import { BinaryReader, flag, list, struct } from "../../../lib/binary_codec.ts";
+import { added, BinaryReader, flag, list, struct } from "../../../lib/binary_codec.ts";
 import { ByteWriter } from "../../../lib/bytes.ts";
 import { type ClientCommand, CommandKind, copyCommand, type EntryId, StepKind } from "../../../effects/effect.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
@@ -36,12 +36,15 @@ export interface FenceReport {
   /** True while a transaction, or the settling of a conflict, can still change a moving key. */
   readonly hasLocks: boolean;
   readonly hasConflicts: boolean;
+  /** True if copies may be wrong although all entries have arrived, until a repair has finished. */
+  readonly needsRepair?: boolean | undefined;
 }
 const reportCodec = struct<FenceReport>({
   own: list(entryId),
   merged: list(entryId),
   hasLocks: flag,
   hasConflicts: flag,
+  needsRepair: added(flag),
 });
 
 export interface FencedReplica extends Pick<SharedReplica, "node" | "log" | "replicaSet"> {
@@ -58,7 +61,10 @@ export function reportFence(
   const { ids } = log.version;
   const [hasLocks, hasConflicts] = [Iterator.from(locked).some(isMoving), datacenters.mayChange(isMoving)];
   const out = new ByteWriter();
-  reportCodec.write({ own: ids.filter(isOwn), merged: ids.filter((id) => !isOwn(id)), hasLocks, hasConflicts }, out);
+  // The receiver of a compacted backlog asks for the repair, if that has lost changes.
+  const needsRepair = node.awaitsRepair || log.intactAfter > log.oldest;
+  const [own, merged] = [ids.filter(isOwn), ids.filter((id) => !isOwn(id))];
+  reportCodec.write({ own, merged, hasLocks, hasConflicts, needsRepair }, out);
   return out.bytes.subarray(0, out.length);
 }
 

@@ -38,6 +38,9 @@ export class EngineMemory implements DatastoreMemory {
     const { settings: { policy }, eviction: { ownLimit } } = this.#engine;
     return policy === "noeviction" || ownLimit > Number.MAX_SAFE_INTEGER ? 0 : ownLimit;
   }
+  get isCache(): boolean {
+    return this.evictsAt > 0 && this.#engine.settings.policy.startsWith("allkeys");
+  }
   get isRefusing(): boolean {
     return this.#engine.eviction.isFull;
   }

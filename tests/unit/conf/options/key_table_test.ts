@@ -399,7 +399,7 @@ const ours: readonly Row[] = [
   },
   { key: "max_held_writes", default: "1000000", valid: [own("1"), own("16777216")], invalid: [...notIntegers, "0"] },
   { key: "max_held_bytes", default: "256mb", valid: [own("1mb"), own("2gb")], invalid: ["1kb", "0", "2tb", "''"] },
-  { key: "backlog_size", default: "1gb", valid: [own("1mb"), own("20gb")], invalid: ["1023kb", "0", "2tb", "''"] },
+  { key: "backlog_size", default: "0", valid: [own("1mb"), own("20gb")], invalid: ["-1", "2tb", "''"] },
   { key: "backlog_memory", default: "0", valid: [own("1mb"), own("20gb")], invalid: ["-1", "2tb", "''"] },
   { key: "copy_rate", default: "32mb", valid: [own("1kb"), own("2gb")], invalid: ["1023", "0", "2tb", "''"] },
   { key: "dyn_seed_file", valid: [own("/etc/dynomite/seeds.txt"), own("seeds.txt")], invalid: ["''", "[a, b]"] },

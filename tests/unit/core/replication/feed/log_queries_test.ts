@@ -11,7 +11,7 @@ function logOf(lost?: number): ReadableLog {
   return {
     epochs,
     epoch: epochs[1]!,
-    oldest: 2,
+    intactAfter: 2,
     end: 9,
     rangeAfter: (after) => ({ bytes, start: after, end: 9, count: 9 - after, loans: { count: 0 } }),
     headAt: (position) => ({

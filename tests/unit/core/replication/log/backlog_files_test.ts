@@ -37,6 +37,7 @@ class Node {
   log!: StoredLog;
   folder!: BacklogFolder;
   shared = 0;
+  isKept = false;
   /** The key of each entry. */
   readonly keys: string[] = [];
 
@@ -50,6 +51,7 @@ class Node {
     this.disk.kill();
     const { disk: { files }, maxBytes, logger } = this;
     this.folder = new BacklogFolder({ files, path: "/backlog", maxBytes, logger });
+    this.folder.isKept = () => this.isKept;
     this.log = new StoredLog(this.datastore, new LogMemory(1e9, 1e9), new BacklogFiles(this.folder, 7));
     Object.assign(this.log, { isOwn: () => true, sharedWithOthers: () => this.shared });
   }
@@ -74,6 +76,23 @@ class Node {
       assertEquals(name, `0:${this.keys[times.get(name)!.overwrite.position - 1]}`);
     }
     for (const key of this.keys.slice(times.after, times.end)) assert(times.get(`0:${key}`), key);
+  }
+  /** Runs a compaction, or its first steps. */
+  compact(steps = Infinity, thins = false): void {
+    for (let beat = 0; beat < 2; beat++) this.log.releaseShared();
+    const pass = this.log.compaction({ thins, keysOf: () => [], isAtHome: ({ key }) => key === "k0" });
+    while (steps-- > 0 && pass.step());
+  }
+  /** Asserts that the log has the last entry of each key, and no wrong one. Returns the number of entries. */
+  checkCompacted(): number {
+    const entries = this.log.slice(0).filter(({ isGap }) => !isGap);
+    for (const { id, effects } of entries) assertEquals(effects[0]!.keys[0], this.keys[id.position - 1]);
+    const lastOf = (keys: (readonly [string, number])[]) => Object.fromEntries(keys);
+    assertEquals(
+      lastOf(entries.map(({ id, effects }) => [effects[0]!.keys[0]!, id.position])),
+      lastOf(this.keys.slice(0, this.log.end).map((key, i) => [key, i + 1])),
+    );
+    return entries.length;
   }
   async paths(): Promise<string[]> {
     await settled();
@@ -100,6 +119,44 @@ for (const [stores, create] of Object.entries(datastores)) {
       }
       assertEquals(node.logger.lines, []);
     }
+  });
+
+  test("keeps a compacted backlog across crashes, power failures and truncations", async () => {
+    for (let seed = 1; seed <= 10; seed++) {
+      const [node, random] = [new Node(create(), Infinity, seed), new SeededRandom(seed)];
+      node.isKept = true;
+      for (let round = 0; round < 25; round++) {
+        node.write(1 + random.below(40), random.below(12), 1, 1 + random.below(12));
+        for (let beat = 0; beat < 2; beat++, await settled()) node.log.releaseShared();
+        node.compact(random.below(2) === 0 ? random.below(8) : Infinity);
+        if (random.below(3) === 0) await settled();
+        if (random.below(3) === 0) node.disk.losePower(), node.restart();
+        else if (random.below(2) === 0) node.restart();
+        // Positions that were dropped before a restart are committed.
+        if (random.below(3) === 0) node.log.truncate(Math.max(node.log.after, node.log.end - random.below(3)));
+        node.checkCompacted();
+      }
+      node.compact();
+      assert(node.checkCompacted() < 50, `seed ${seed}`);
+      assertEquals(node.logger.lines, []);
+      for (let beat = 0; beat < 2; beat++, await settled()) node.log.releaseShared();
+      assert((await node.paths()).length < 12);
+    }
+  });
+
+  test("holds the entries of a kept backlog in memory while the disk is full", () => {
+    const node = new Node(create());
+    node.isKept = true;
+    node.write(30);
+    node.disk.fill();
+    node.write(30);
+    assertEquals([node.log.oldest, node.log.isUnsaved], [0, true]);
+    node.disk.capacity = Infinity;
+    node.log.releaseShared();
+    assertEquals(node.log.isUnsaved, false);
+    node.restart();
+    assertEquals(node.log.oldest, 0);
+    node.check();
   });
 
   test("keeps the times of the keys that exceed its size", async () => {
@@ -204,6 +261,35 @@ Deno.test("BacklogFiles gives up the archive if a file is damaged while the node
   node.log.releaseShared();
   assertEquals([node.log.oldest, node.log.times.after], [55, 0]);
   node.check();
+});
+
+Deno.test("a log that is sent a compacted backlog has the same gaps, and knows that it lacks their keys", () => {
+  const [node, follower] = [new Node(), new Node()];
+  node.write(100, 5, 1, 4);
+  node.compact(Infinity, true);
+  const { log } = follower;
+  while (log.end < node.log.end) log.appendRange(node.log.rangeAfter(log.end, 300));
+  const changes = ({ log }: Node) => log.slice(0).filter(({ isGap }) => !isGap);
+  assertEquals([changes(follower), log.version.ids], [changes(node), node.log.version.ids]);
+  assert(log.intactAfter > 70 && !log.knowsChangedKeys(70) && node.log.knowsChangedKeys(70));
+  const compacted = changes(node).filter(({ id }) => id.position <= node.log.intactAfter);
+  assertEquals(compacted.map(({ effects, isIncomplete }) => `${effects[0]!.keys} ${isIncomplete}`).sort(), [
+    "k1 true",
+    "k2 true",
+    "k3 true",
+  ]);
+});
+
+Deno.test("BacklogFiles doesn't use a compacted file if the log has lost the entries that replaced others", async () => {
+  const node = new Node();
+  node.write(30, 5, 1, 4);
+  const earlier = { ...node.datastore };
+  node.write(70, 5, 1, 4);
+  node.compact();
+  for (let beat = 0; beat < 2; beat++, await settled()) node.log.releaseShared();
+  Object.assign(node.datastore, { after: earlier.after, entries: earlier.entries, state: earlier.state });
+  node.restart();
+  assertEquals([node.log.oldest, node.log.end], [25, 30]);
 });
 
 Deno.test("BacklogFiles opens the files of version 0.7", () => {

@@ -1,0 +1,60 @@
+import { assertEquals } from "@std/assert";
+import { noteOf, Test } from "../../../../../core/effects/conditions.ts";
+import { asExpired, type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
+import { entry } from "../../../../../core/effects/entry_codec.ts";
+import { messageEffect, PseudoKey } from "../../../../../core/effects/message_effect.ts";
+import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
+import { Fate, Survivors } from "../../../../../core/replication/log/survivors.ts";
+import { effect, entryAt, increment, overwrite } from "../../../../support/log_entries.ts";
+
+const keyless = (kind: EffectKind, ...elements: string[]): Effect => ({ ...effect(kind, "", ...elements), keys: [] });
+const [a, b, flush] = [overwrite("a"), overwrite("b"), keyless(EffectKind.Overwrite)];
+/** Reads the key "a". */
+const derived = { ...b, readsOtherKeys: true };
+const ifAbsent = noteOf(a, { test: Test.Absent }, 1);
+const script = effect(EffectKind.Other, PseudoKey.Script);
+
+/** The effects of each entry, oldest first, and the first letter of each fate. */
+const table: readonly [string, Effect[][], string][] = [
+  ["an overwrite replaces earlier changes", [[increment("a")], [a], [b], [a], [increment("a")]], "RRNNN"],
+  ["an entry stays until all of it is replaced", [[a, b], [a]], "NN"],
+  ["two entries can do that", [[a, b], [a], [b]], "RNN"],
+  ["a condition may fail", [[a], [ifAbsent, a]], "NN"],
+  ["and needs the earlier value", [[a], [ifAbsent, a, b], [a]], "NNN"],
+  ["an expiration may not happen elsewhere", [[a], [asExpired(a)]], "NN"],
+  ["a derived key needs its source", [[a], [a], [derived], [a]], "RNNN"],
+  ["unless it is replaced too", [[a], [derived], [a], [b]], "RRNN"],
+  ["a flush replaces keys and flushes", [[flush], [increment("a")], [flush]], "RRN"],
+  ["but only in its database", [[a], [{ ...a, database: 1 }], [keyless(EffectKind.Overwrite, "1")]], "NRN"],
+  ["and no script", [[script], [flush], [overwrite(PseudoKey.Script)]], "NNN"],
+  ["a swap moves earlier values away", [[a], [keyless(EffectKind.Other, "0 1")], [a], [flush]], "NNRN"],
+  ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
+  ["a message is no write", [[messageEffect(encode("m"), 0, false)], [messageEffect(encode("m"), 0, true)]], "MR"],
+];
+
+function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) => i + 1), epoch = 1): string {
+  const survivors = new Survivors({
+    keysOf: () => [{ database: 0, key: "a" }],
+    isAtHome: ({ key }, epoch) => key === "home" && epoch === 1,
+  });
+  const fates = [...entries.entries()].reverse().map(([i, effects]) => {
+    const out = new ByteWriter();
+    entry.write(entryAt(i + 1, effects, { timestamp: timestamps[i]!, id: { epoch, position: i + 1 } }), out);
+    const fate = survivors.fateOf(out.bytes, 0);
+    if (fate !== Fate.Replaced) survivors.keep(out.bytes, 0);
+    return "RMHN"[fate];
+  });
+  return fates.reverse().join("");
+}
+
+for (const [name, entries, fates] of table) {
+  Deno.test(`Survivors: ${name}`, () => assertEquals(fatesOf(entries), fates));
+}
+
+Deno.test("Survivors: an overwrite that has arrived late replaces only older changes", () => {
+  assertEquals(fatesOf([[a], [increment("a")], [a]], [1, 9, 5]), "RNN");
+});
+
+Deno.test("Survivors: a late write of a former home is needed", () => {
+  assertEquals(fatesOf([[increment("home")]], [1], 2), "N");
+});
