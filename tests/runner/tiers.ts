@@ -46,8 +46,9 @@ export const CORE: readonly string[] = [
 /** Scenarios that each take more than 25 s of CPU time. Without them, the gate has room to grow. */
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
-  `auto_repair bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together locked_keys oracle_mistakes
-  eviction/regions homes/bugs liveness/long_scenarios readiness relay resting_cluster ring_changes spanning_requests`,
+  `auto_repair backlogs/random bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together
+  eviction/regions homes/bugs links/random liveness/long_scenarios locked_keys oracle_mistakes readiness relay
+  resting_cluster ring_changes spanning_requests`,
 );
 
 export function tierOf(file: string): Tier {

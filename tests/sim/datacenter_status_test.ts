@@ -10,7 +10,7 @@ const ONE_EACH = [...racks(1, 1, "eu"), ...racks(1, 1, "us")];
 const THREE_EACH = [...racks(3, 1, "eu"), ...racks(3, 1, "us")];
 
 async function start(locations = ONE_EACH, options: SimClusterOptions = {}): Promise<SimCluster> {
-  const defaults = { delayMs: 1, remoteDelayMs: 30, archiveBytes: 2 ** 30 };
+  const defaults = { delayMs: 1, remoteDelayMs: 30, archiveBytes: 2 ** 31 };
   const conf = { replication: "ordered", ...options.conf } as const;
   const cluster = await SimCluster.start(locations, { ...defaults, ...options, conf });
   await cluster.ready();

@@ -178,10 +178,7 @@ export class LogReplica implements SharedReplica {
     if (this.isPrimary) {
       this.primary.flush();
       if (this.replicaSet.remote.length > 0) this.datacenters.flush();
-    } else {
-      this.follower.flush();
-      if (this.role.kind === RoleKind.Follower) this.datacenters.onFollowed();
-    }
+    } else this.follower.flush();
   }
   /** Called when the datastore may have finished an fsync. */
   synced(): void {
@@ -200,6 +197,7 @@ export class LogReplica implements SharedReplica {
   }
   /** Schedules a status message to the other replicas. Nodes without a replica don't need it. */
   votesChanged(): void {
+    if (this.role.kind === RoleKind.Follower) this.datacenters.onFollowed();
     if (this.#statusIsDueTo.length === 0) this.#statusIsDueTo = this.peers;
     this.scheduleFlush();
   }
