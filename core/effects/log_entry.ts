@@ -34,7 +34,7 @@ export interface Entry extends EntryHead {
   readonly order?: "backdated" | "overtaken" | undefined;
   /** Set if it has no effects because it stands for an entry that compaction has removed (replication/log/compaction.ts). */
   readonly isGap?: true | undefined;
-  /** Set if compaction has removed earlier changes to keys with a home, so that a receiver needs a repair. */
+  /** Set if compaction has removed earlier messages or changes to keys with a home, so that a receiver needs a repair. */
   readonly isIncomplete?: true | undefined;
   /** Empty if `request` is undefined. */
   readonly reply: Uint8Array;

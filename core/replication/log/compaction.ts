@@ -5,8 +5,8 @@
  * Entries keep their positions, ids and timestamps, so they are shipped and merged like any others. The last entry of
  * each epoch in a segment stays, if only as a gap, because version vectors must reach it.
  *
- * A pass that *thins* also removes the changes to keys with a home. The rest of such a segment is marked as incomplete,
- * and makes a datacenter that receives it start a repair.
+ * A pass that *thins* also removes messages, and the changes to keys with a home. The rest of such a segment is marked as
+ * incomplete. A datacenter that receives it starts a repair, and disconnects its subscribers.
  */
 import {
   endOfEntry,
@@ -107,7 +107,7 @@ export class Compaction {
     for (let index = segment.entryCount - 1, first = segment.indexOf(after + 1); index >= first; index--) {
       const offset = segment.offsets[index]!;
       const fate = this.#survivors.fateOf(bytes, offset);
-      const stays = fate === Fate.Needed || (fate !== Fate.Replaced && !this.#thins);
+      const stays = fate === Fate.Needed || (fate === Fate.Repairable && !this.#thins);
       const [epoch, position] = [epochOf(bytes, offset), positionOf(bytes, offset)];
       const isLast = position > (lastOfEpoch.get(epoch) ?? -1);
       if (isLast) lastOfEpoch.set(epoch, position);

@@ -4,7 +4,7 @@
  *
  *     entry                                                           fate
  *     a newer overwrite or flush has replaced all that it changed     replaced
- *     it changes only keys whose home has written it, or publishes    repairable, or a message
+ *     it changes only keys whose home has written it, or publishes    repairable
  *     anything else                                                   needed
  *
  * An overwrite replaces nothing if it has a condition or reads other keys, and nothing that a surviving entry builds on.
@@ -20,7 +20,7 @@ import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 
 /** An entry has the highest fate of its effects. */
-export const Fate = { Replaced: 0, Message: 1, Repairable: 2, Needed: 3 } as const;
+export const Fate = { Replaced: 0, Repairable: 1, Needed: 2 } as const;
 export type Fate = typeof Fate[keyof typeof Fate];
 
 export interface SurvivorRules {
@@ -62,7 +62,8 @@ export class Survivors {
         if (record !== NO_RECORD && this.#overwrites.get(record, 0) > timestamp) return;
         const key = decodeLatin1(bytes, start, end);
         if (key === PseudoKey.Script) return raise(Fate.Needed);
-        if (pseudoKeys.includes(key)) return raise(isExact ? Fate.Replaced : Fate.Message);
+        if (key === PseudoKey.Shared) return raise(Fate.Repairable);
+        if (key === PseudoKey.Message) return raise(isExact ? Fate.Replaced : Fate.Repairable);
         if (this.#flushedAt(database) > timestamp) return;
         raise(this.#rules.isAtHome({ database, key }, isExact ? undefined : epoch) ? Fate.Repairable : Fate.Needed);
       });

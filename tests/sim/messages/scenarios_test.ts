@@ -151,6 +151,30 @@ Deno.test("a resync between datacenters disconnects the subscribers, because it 
   assertEquals([textsOf(next), next.ended], [["a", "b"], false]);
 });
 
+for (
+  const [count, outcome] of [[20, "keeps the messages of replaced writes"], [
+    400,
+    "that drops messages disconnects",
+  ]] as const
+) {
+  Deno.test(`a compacted backlog ${outcome}`, async () => {
+    const files = { hasDisks: true, hasBacklogFiles: true, splitsOnceIn: 1000 };
+    await using cluster = await startStatic({ ...files, heapLimitBytes: 80_000, archiveBytes: 100_000 });
+    const subscriber = await cluster.connect(2);
+    await subscriber.call("SUBSCRIBE", "news");
+    for (const [a, b] of LINKS) cluster.cut(a, b);
+    const writer = await cluster.connect(0);
+    const script = ["EVAL", "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', 'text')", 1, "k"];
+    for (let round = 0; round < 20; round++, await cluster.clock.run(300)) {
+      await writer.pipeline([...Array(count / 20).fill(script), ["SET", "k", "x".repeat(2000)]]);
+    }
+    assert(cluster.nodes[0]!.running.node.logs.status.replicas[0]!.log.intactAfter > 0);
+    for (const [a, b] of LINKS) cluster.heal(a, b);
+    await cluster.clock.run(10_000);
+    assertEquals(subscriber.ended || textsOf(subscriber).length, count === 20 ? count : true);
+  });
+}
+
 Deno.test("a message doesn't wait for an entry that its datacenter has only merged", async () => {
   await using cluster = await startStatic();
   const subscriber = await cluster.connect(2);

@@ -7,6 +7,7 @@ import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
 import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import storedFiles from "../../../../fixtures/backlog_files.json" with { type: "json" };
+import compactedFiles from "../../../../fixtures/compacted_backlog.json" with { type: "json" };
 import { entryAt, overwrite } from "../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../support/memory_datastore.ts";
 import { RecordingLogger } from "../../../../support/recording_logger.ts";
@@ -54,6 +55,10 @@ class Node {
     this.folder.isKept = () => this.isKept;
     this.log = new StoredLog(this.datastore, new LogMemory(1e9, 1e9), new BacklogFiles(this.folder, 7));
     Object.assign(this.log, { isOwn: () => true, sharedWithOthers: () => this.shared });
+  }
+  restore(files: Readonly<Record<string, string>>): void {
+    this.disk.restoreFiles(new Map(Object.entries(files).map(([path, text]) => [path, Uint8Array.fromBase64(text)])));
+    this.restart();
   }
   /** Appends entries, and keeps the last `inMemory` of all. */
   write(count: number, inMemory = 5, epoch = 1, keyCount = Infinity): void {
@@ -295,15 +300,21 @@ Deno.test("BacklogFiles doesn't use a compacted file if the log has lost the ent
 Deno.test("BacklogFiles opens the files of version 0.7", () => {
   const node = new Node(new MemoryDatastore(), 2000);
   for (let count = 0; count < 8; count++) node.write(9);
-  const files = Object.entries(storedFiles).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
-  node.disk.restoreFiles(new Map(files));
-  node.restart();
+  node.restore(storedFiles);
   assertEquals([node.log.oldest, node.log.times.after, node.log.times.size], [29, 0, 40]);
   node.check();
   for (let count = 0; count < 8; count++) node.write(9);
   node.restart();
   assertEquals(node.log.times.after, 0);
   node.check();
+});
+
+Deno.test("BacklogFiles opens the compacted files of version 0.8", () => {
+  const node = new Node();
+  node.write(100, 5, 1, 4);
+  node.restore(compactedFiles);
+  assertEquals([node.log.oldest, node.log.intactAfter > 70, node.log.at(1).isGap], [0, true, true]);
+  assert(node.checkCompacted() < 30 && node.log.at(node.log.intactAfter).isIncomplete);
 });
 
 Deno.test("BacklogFiles compacts the files of the times while the same keys change, and loses none", async () => {

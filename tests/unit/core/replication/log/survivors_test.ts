@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { noteOf, Test } from "../../../../../core/effects/conditions.ts";
 import { asExpired, type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
 import { entry } from "../../../../../core/effects/entry_codec.ts";
-import { messageEffect, PseudoKey } from "../../../../../core/effects/message_effect.ts";
+import { messageEffect, PseudoKey, sharedMessage } from "../../../../../core/effects/message_effect.ts";
 import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
 import { Fate, Survivors } from "../../../../../core/replication/log/survivors.ts";
 import { effect, entryAt, increment, overwrite } from "../../../../support/log_entries.ts";
@@ -12,9 +12,10 @@ const [a, b, flush] = [overwrite("a"), overwrite("b"), keyless(EffectKind.Overwr
 /** Reads the key "a". */
 const derived = { ...b, readsOtherKeys: true };
 const ifAbsent = noteOf(a, { test: Test.Absent }, 1);
+const text = encode("text");
 const script = effect(EffectKind.Other, PseudoKey.Script);
 
-/** The effects of each entry, oldest first, and the first letter of each fate. */
+/** The effects of each entry, oldest first, and its fate: replaced, at home or otherwise repairable, or needed. */
 const table: readonly [string, Effect[][], string][] = [
   ["an overwrite replaces earlier changes", [[increment("a")], [a], [b], [a], [increment("a")]], "RRNNN"],
   ["an entry stays until all of it is replaced", [[a, b], [a]], "NN"],
@@ -29,7 +30,8 @@ const table: readonly [string, Effect[][], string][] = [
   ["and no script", [[script], [flush], [overwrite(PseudoKey.Script)]], "NNN"],
   ["a swap moves earlier values away", [[a], [keyless(EffectKind.Other, "0 1")], [a], [flush]], "NNRN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
-  ["a message is no write", [[messageEffect(encode("m"), 0, false)], [messageEffect(encode("m"), 0, true)]], "MR"],
+  ["a message stays unless it is local", [[messageEffect(text, 0, false)], [messageEffect(text, 0, true)]], "HR"],
+  ["so does a write with a keyspace event", [[a, sharedMessage(text)], [a]], "HN"],
 ];
 
 function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) => i + 1), epoch = 1): string {
@@ -42,7 +44,7 @@ function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) =
     entry.write(entryAt(i + 1, effects, { timestamp: timestamps[i]!, id: { epoch, position: i + 1 } }), out);
     const fate = survivors.fateOf(out.bytes, 0);
     if (fate !== Fate.Replaced) survivors.keep(out.bytes, 0);
-    return "RMHN"[fate];
+    return "RHN"[fate];
   });
   return fates.reverse().join("");
 }
