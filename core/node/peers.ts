@@ -1,4 +1,5 @@
 /** The other nodes, as this node connects to them, and what they tell each other. */
+import type { RepairCause } from "../reports/verify_report.ts";
 import { BASE_VERSION, describeTooOld, OWN_VERSION, PREVIOUS_VERSION } from "../contracts/cluster_version.ts";
 import { digestOf } from "../contracts/precedence.ts";
 import type { NodeView } from "../frontend/node_view.ts";
@@ -53,7 +54,8 @@ export interface PeersNode extends Pick<NodeView, "clock" | "logger" | "metrics"
   readonly reachability: { readonly isCutOff: boolean; heard(): void };
   readonly autoRepair: {
     readonly requestId: number;
-    hear(address: string, requestId?: number, isForConflicts?: boolean): void;
+    hear(address: string, requestId?: number, cause?: RepairCause): void;
+    readonly isPendingForGaps: boolean;
   };
   readonly settings: ClusterSettings;
   readonly datacenters: DatacenterWatches<TopologyNode>;
@@ -139,6 +141,7 @@ export function createOwnReport(node: PeersNode, isFirst = false): NodeReport {
     settling: datacenters.settling,
     ...node.settings.reported,
     repair: node.autoRepair.requestId,
+    ...node.autoRepair.isPendingForGaps && { repairsGaps: true },
     isCutOff: node.reachability.isCutOff || undefined,
     capacity: node.ports.serving ? node.parts.readCapacity?.() : undefined,
     oldLocks: node.logs.status.oldLocks,
@@ -237,7 +240,8 @@ function useReport(node: PeersNode, peer: Peer | undefined, report: NodeReport |
   node.settings.merge(report!);
   node.settings.users.compare(peer);
   if (report!.grouping !== undefined) node.autoGrouping.receive(report!.grouping);
-  node.autoRepair.hear(peer.name, report!.repair, report!.settling?.awaitsRepair);
+  const cause = report!.repairsGaps ? "gaps" : report!.settling?.awaitsRepair ? "conflicts" : undefined;
+  node.autoRepair.hear(peer.name, report!.repair, cause);
   const problem = report!.isFirst ? hashingProblem(node, peer) : undefined;
   if (problem !== undefined) node.logger.error("clients can't find keys: {problem}", { category: "peers", problem });
   const keys = node.dataStore.keyCount?.() ?? 0;

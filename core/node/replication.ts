@@ -1,4 +1,5 @@
 /** Creates a node's `Replication` (replication/replication.ts), and connects it to the node's other parts. */
+import type { RepairCause } from "../reports/verify_report.ts";
 import type { UseWatcher } from "../replication/replica/base/home_host.ts";
 import { Feature } from "../contracts/cluster_version.ts";
 import type { EvictionMarks } from "../contracts/eviction_marks.ts";
@@ -57,7 +58,7 @@ export interface ReplicationOwner {
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
-  readonly autoRepair: { request(reason: string, cause?: "conflicts"): void; readonly isPendingForConflicts: boolean };
+  readonly autoRepair: { request(reason: string, cause?: RepairCause): void; readonly isPendingForGaps: boolean };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
@@ -153,7 +154,7 @@ export function createReplication(
     repair: (rule) => owner.verifier.repair(rule),
     areRepaired: () => owner.repairs.held.areRepaired,
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
-    awaitsRepair: () => owner.autoRepair.isPendingForConflicts,
+    awaitsRepair: () => owner.autoRepair.isPendingForGaps,
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
       const marks = new Map(owner.clients.list().map((client) => [client, client.replies.order.markWrites()]));

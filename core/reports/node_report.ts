@@ -99,6 +99,8 @@ export interface NodeReport {
    * doesn't repair automatically.
    */
   readonly repair?: number | undefined;
+  /** That repair restores the copies of keys with a home. */
+  readonly repairsGaps?: boolean | undefined;
   /** True if the node may be missing writes, because it has lost contact with a primary or a quorum. */
   readonly isCutOff?: boolean | undefined;
   readonly capacity?: Capacity | undefined;
@@ -261,6 +263,7 @@ const report = object({
   credentials: orUndefined(credentialsSchema),
   secrets: orUndefined(array(string())),
   repair: orUndefined(number()),
+  repairsGaps: optional(boolean()),
   isCutOff: orUndefined(boolean()),
   capacity: orUndefined(capacity),
   oldLocks: orUndefined(object({ count: number(), ms: number(), keys: array(string()) })),

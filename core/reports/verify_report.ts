@@ -68,3 +68,6 @@ export interface RepairStatus {
 
 /** The problem of a verification that no operator has interrupted, and that `dynomite verify` therefore starts again. */
 export const REGROUPED = "automatic groups of keys have moved";
+
+/** Why datacenters may differ. "gaps": a backlog had no room for the changes to keys with a home. */
+export type RepairCause = "conflicts" | "gaps";

@@ -1,4 +1,5 @@
 /** The options and dependencies of `Replication`. */
+import type { RepairCause } from "../../reports/verify_report.ts";
 import type { EvictionMarks } from "../../contracts/eviction_marks.ts";
 import type { UseWatcher } from "../replica/base/home_host.ts";
 import type { ArgumentPart } from "../../lib/large_buffers.ts";
@@ -94,7 +95,7 @@ export interface ReplicationParts extends
   /** The node has reported that it has replication logs. */
   reportsLogs(node: TopologyNode): boolean;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
-  onMayDiffer?(reason: string, cause?: "conflicts"): void;
+  onMayDiffer?(reason: string, cause?: RepairCause): void;
   readonly awaitsRepair?: () => boolean;
   readonly clock: Clock;
   readonly tick: Tick;
