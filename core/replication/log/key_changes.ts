@@ -64,6 +64,9 @@ export class KeyChanges {
   #lifetimeSet = NEVER;
   /** The newest `EffectKind.Expiry`, even if the key has been overwritten since. */
   newestExpiry: { readonly expiresAt: number; readonly time: Time } | undefined;
+  /** The newest change other than an expiry time, and the newest that may precede `newestExpiry`. */
+  #valueChanged = NEVER;
+  #beforeExpiry = NEVER;
   /** The newest write that may have begun a lifetime. */
   #newestWrite = NEVER;
   /** The newest overwrite that is a deletion, and the newest that is none. */
@@ -139,7 +142,10 @@ export class KeyChanges {
   }
   /** Records the time of an `EffectKind.Expiry`. */
   setExpiry(expiresAt: number, time: Time): void {
-    if (!isNewer(this.newestExpiry?.time ?? NEVER, time)) this.newestExpiry = { expiresAt, time };
+    if (!isNewer(this.newestExpiry?.time ?? NEVER, time)) {
+      this.newestExpiry = { expiresAt, time };
+      this.#beforeExpiry = this.#valueChanged;
+    }
     if (isNewer(this.#lifetimeSet, time)) return;
     this.expiresAt = expiresAt;
     this.#lifetimeEnd = expiresAt;
@@ -148,6 +154,12 @@ export class KeyChanges {
   /** When the lifetime to which the newest write belongs ends, in ms since 1970; Infinity if that isn't known. */
   get lifetimeEnd(): number {
     return isInLifetime(this.#newestWrite, this.#lifetimeSet, this.#lifetimeEnd) ? this.#lifetimeEnd : Infinity;
+  }
+  /** True if the newest expiry time directly follows a deletion, so that it has found no key. */
+  get hasVoidExpiry(): boolean {
+    const { deleted, newestExpiry } = this;
+    return isNewer(deleted, this.replaced) && !isNewer(this.#beforeExpiry, deleted) &&
+      isNewer(newestExpiry?.time ?? NEVER, deleted);
   }
   /** True if the key has expired, and no known write can have begun another lifetime. */
   get isOver(): boolean {
@@ -188,6 +200,10 @@ export class KeyChanges {
     if (kind === EffectKind.Overwrite) this.expiresAt = 0;
     if (kind === EffectKind.Other && sum !== "") this.orderedSum = { name: sum, time };
     if (kind === EffectKind.Exact) return;
+    if (kind !== EffectKind.Expiry) {
+      this.#valueChanged = newer(this.#valueChanged, time);
+      if (!isNewer(time, this.newestExpiry?.time ?? NEVER)) this.#beforeExpiry = newer(this.#beforeExpiry, time);
+    }
     const mayEnd = kind === EffectKind.Overwrite || kind === EffectKind.Remove || kind === EffectKind.Other;
     if (mayEnd && !isNewer(this.#lifetimeSet, time)) {
       this.#lifetimeEnd = Infinity;

@@ -16,3 +16,7 @@ for (const seed of simSeeds(2)) {
     assertEquals(await compareNames(generate(seed, { store: "embedded", datacenters: 2 }), seed), []);
   });
 }
+
+Deno.test("an expiry time that has raced with a deletion doesn't apply to the key's next value", async () => {
+  assertEquals(await simulate(generate(82176, { hasWrongClocks: true }), 82176), []);
+});
