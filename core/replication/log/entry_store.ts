@@ -36,7 +36,7 @@ export class EntrySegment {
   readonly loans: Loans = { count: 0 };
   archived: ArchivedBytes | undefined;
   /** Where each entry begins: `offsets[0, entryCount)`. */
-  offsets = new Uint32Array(8);
+  offsets: Uint32Array<ArrayBuffer> = new Uint32Array(8);
   /** The number of positions. */
   count = 0;
   /** The position before its first one. */
