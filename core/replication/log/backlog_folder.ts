@@ -163,7 +163,11 @@ export class BacklogFolder {
   sync(): void {
     if (this.#isSyncing || this.#unsynced.size + this.#replaced.length === 0) return;
     this.#isSyncing = true;
-    void this.#syncAll().catch(() => {}).finally(() => this.#isSyncing = false);
+    void this.#syncAll().then(() => this.#replaced.length > 0, () => false).then((hasMore) => {
+      this.#isSyncing = false;
+      // The backlog may have ended meanwhile, and then nothing else would delete these files.
+      if (hasMore) this.sync();
+    });
   }
   async #syncAll(): Promise<void> {
     const { files, path } = this.#options;
