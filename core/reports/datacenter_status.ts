@@ -137,6 +137,9 @@ export interface DatacenterStatus {
 export const FULL_BACKLOG_REMEDY =
   "Reconnect or remove that datacenter, or add disk space, backlog_size or backlog_memory";
 
+const STILL_FULL =
+  "a backlog is still full, so writes to merged keys are refused. If it doesn't shrink, add disk space";
+
 /** A datacenter is unreachable when nothing was heard from any of its nodes for this time, ms. */
 export const SILENCE_MS = 3_000;
 /**
@@ -170,7 +173,7 @@ export function datacenterStatus(metadata: DatacenterMetadata): DatacenterStatus
   const left = sumOfBacklogs([...backlogs, ...there.flatMap(({ backlog }) => backlog ?? [])]);
   const waited = [...links, ...there].reduce((sum, { waited }) => sum + waited, 0);
   const text = `${name} is reachable again after ${duration(outageMs)}${describeProgress(left, waited)}` +
-    (trouble === undefined ? "" : `; ${trouble}`);
+    (trouble === undefined ? "" : `; ${trouble}`) + (left.isFull ? `; ${STILL_FULL}` : "");
   return { name, state: "recovering", ms: outageMs, writes: left.writes, text };
 }
 

@@ -14,7 +14,7 @@ export interface Amount {
   readonly bytes: number;
 }
 
-type Log = Pick<EntryLog, "after" | "oldest" | "end" | "headAt" | "amountOf" | "backlogBytes">;
+type Log = Pick<EntryLog, "after" | "oldest" | "end" | "forward" | "headAt" | "amountOf" | "backlogBytes">;
 
 export class BacklogCounter {
   /** The receiver has the origin's entries up to this position. */
@@ -36,9 +36,11 @@ export class BacklogCounter {
     const log = this.#log;
     this.after = Math.max(this.after, floor);
     if (this.after < log.oldest) return;
-    for (const end = Math.min(log.end, this.after + STEP_ENTRIES); this.after < end; this.after++) {
-      const { id } = log.headAt(this.after + 1);
+    for (let left = STEP_ENTRIES; left > 0 && this.after < log.end; left--) {
+      const next = log.forward(this.after);
+      const { id } = log.headAt(next);
       if (datacenterOf(id.epoch) === this.#origin && !isReceived(id)) return;
+      this.after = next;
     }
   }
   /** The origin's entries that follow `after`. */

@@ -43,6 +43,12 @@ export class LagMeter {
       );
     return Math.max(0, ...[...new Set(remote.map(({ datacenter }) => datacenter))].map(lagOf));
   }
+  /** The position up to which all other datacenters have the log. */
+  get receivedEnd(): number {
+    const endOf = (datacenter: number) =>
+      this.#receipts.receiptOf(datacenter) === undefined ? 0 : this.#endOf(this.#advance(datacenter));
+    return Math.min(...[...new Set(this.#replica.replicaSet.remote.map(({ datacenter }) => datacenter))].map(endOf));
+  }
   /** The writes that a datacenter is missing. Until it has acknowledged any, all entries younger than `cutMs` count. */
   backlogOf(datacenter: number, cutMs: number): Omit<DatacenterBacklog, "streams"> {
     const { log, log: { times }, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
