@@ -81,6 +81,8 @@ export class EntryLog {
   #savesAll = false;
   /** True after a write to `#files` has failed. The next drop tries again. */
   #hasFailed = false;
+  /** True if entries of the backlog are missing here, for lack of room or through damage. */
+  #lacksEntries = false;
   /** The last position of a gap that this log has been sent, and of any gap. */
   #receivedGapsEnd = 0;
   #gapsEnd = 0;
@@ -358,7 +360,7 @@ export class EntryLog {
     const ahead = this.#savesAll ? 1 : files?.isKept ? SAVED_AHEAD : 0;
     const end = this.after + Math.floor(ahead * (this.end - this.after));
     const isSaved = (files ?? archive) !== undefined && this.#save(end, base);
-    if (isSaved ? !this.#entries.archive(store) : !this.isUnsaved) this.#lose(this.after);
+    if (isSaved ? !this.#entries.archive(store) : !this.isUnsaved) this.loseBacklog();
     // Otherwise the first loss would have to store the times of the whole archive at once.
     if (isSaved && this.#times.changedCount > TIMED_AT_ONCE) files?.saveTimes(this.#times);
     files?.sync();
@@ -370,6 +372,10 @@ export class EntryLog {
     if (!this.#hasFailed || !this.#files?.isKept) return false;
     const saved = Math.max(this.oldest, this.#files.next?.after ?? 0);
     return this.#entries.lengthBetween(saved, this.after) <= this.#memory.maxBytes;
+  }
+  /** True if another replica may have writes for another datacenter that this one would lose as the primary. */
+  get lacksBacklog(): boolean {
+    return this.#lacksEntries && this.#files?.isKept === true;
   }
   /** The segments that may be compacted, oldest first. A restart can return the newest ones to memory. */
   get compactable(): readonly EntrySegment[] {
@@ -402,6 +408,11 @@ export class EntryLog {
     this.#entries.release(end);
     this.#files?.release(end, this.#times);
   }
+  /** Gives up all dropped entries, for lack of room. */
+  loseBacklog(): void {
+    this.#lose(this.after);
+    this.#lacksEntries = true;
+  }
   /** Forgets all about the dropped entries, which `base` summarizes. */
   #releaseShared(base: LogBase): void {
     this.#entries.release(this.after);
@@ -410,6 +421,7 @@ export class EntryLog {
     this.#clearTimes(this.after, base);
   }
   #beginTimes(after: number, { version, timestamp }: LogBase): void {
+    this.#lacksEntries = false;
     this.#times.release();
     this.#times = new KeyTimes(after, timestamp, this.#memory.times, this.#files !== undefined);
     this.#times.lastId = version.at(-1) ?? this.#times.lastId;
@@ -443,6 +455,7 @@ export class EntryLog {
   #skipDamaged(base: LogBase): void {
     if (this.#files === undefined || this.#files.damagedEnd <= this.oldest) return;
     this.#files.damagedEnd = 0;
+    this.#lacksEntries = true;
     if (this.#times.end < this.after) this.#times.skipTo(this.after, base.timestamp);
     this.#entries.release(this.after);
     this.#files.release(this.after, this.#times);
@@ -461,7 +474,7 @@ export class EntryLog {
       if (files.append(start, entries, this.baseAt(last, start.base, start.after), from === 0)) continue;
       this.#hasFailed = true;
       if (this.isUnsaved) return false;
-      if (this.oldest < this.after) this.#lose(this.after);
+      if (this.oldest < this.after) this.loseBacklog();
       files.release(Infinity);
       return false;
     }
@@ -522,6 +535,7 @@ export class EntryLog {
   }
   /** Adds a part of the primary's times, which reach back further. This log has all entries that they describe. */
   mergeTimes({ records, head }: TimesPart): void {
+    this.#lacksEntries = true;
     this.#times.merge(records, this.end);
     if (head !== undefined) this.#times.extend(head);
     this.#files?.saveTimes(this.#times);

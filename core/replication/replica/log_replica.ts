@@ -219,7 +219,7 @@ export class LogReplica implements SharedReplica {
     if (!this.#wasReportedUnfit) this.votesChanged();
   }
   get isUnfit(): boolean {
-    return this.node.health.isUnhealthy || this.room.isFull || this.election.wasStuck ||
+    return this.node.health.isUnhealthy || this.room.isFull || this.election.wasStuck || this.log.lacksBacklog ||
       this.node.now - this.#refusedAt < FULL_TIMEOUTS * this.node.timings.primaryTimeout;
   }
   leaveEpoch(): void {
@@ -244,7 +244,7 @@ export class LogReplica implements SharedReplica {
     this.coordinator.vote.retry();
     if (this.node.isDatastoreDown) {
       // The backlog may be what fills its disk. The primary has one too, and sends it once there is room.
-      if (!this.isPrimary && this.known.live !== undefined && this.log.isOverrun) this.log.releaseUpTo(Infinity);
+      if (!this.isPrimary && this.known.live !== undefined && this.log.isOverrun) this.log.loseBacklog();
       return;
     }
     this.log.releaseShared();

@@ -15,18 +15,20 @@ export interface BacklogPlan {
   readonly isContinued: boolean | undefined;
 }
 
-/** `log` is the primary's. The replica has room for `bytesMax` of entries. */
+/** `log` is the primary's. The replica has room for `bytesMax` of entries, and for half of that in its datastore. */
 export function planBacklog(log: StoredLog, join: Message & { type: "join" }, bytesMax: number): BacklogPlan {
   const { shared, needsAllKeys, needsEarlier, partial, backlog } = join;
   const known = Math.max(log.sharedWithOthers(), log.lastShared);
   const lacked = Math.max(known, Math.min(log.oldest, log.times.after));
-  const inMemory = Math.max(lacked, log.startOf(log.end, bytesMax));
+  const inMemory = Math.max(lacked, log.startOf(log.end, bytesMax / 2));
   if (lacked >= log.after) return { lacked, after: inMemory, isContinued: undefined };
   const fits = log.backlogBytes(log.oldest) <= bytesMax;
   // A primary that has restarted can't tell whether the beginning of another backlog is a gap.
+  // One that has only the times of the keys mustn't replace a replica's entries with them.
   const hasGap = backlog === undefined
     ? needsEarlier
-    : fits && backlog.gapEnd > Math.max(lacked, log.times.after) && (known > 0 || backlog.isEmpty);
+    : fits && (backlog.isEmpty || !log.lacksBacklog) && backlog.gapEnd > Math.max(lacked, log.times.after) &&
+      (known > 0 || backlog.isEmpty);
   const canContinue = shared >= log.oldest && (!needsAllKeys || partial !== undefined);
   return { lacked, after: fits ? log.oldest : inMemory, isContinued: canContinue && !hasGap };
 }
