@@ -273,6 +273,14 @@ export interface Effect {
   readonly readsOtherKeys: boolean;
 }
 
+/** True if the effect can be replayed without regard to other keys. */
+export function isAlone({ keys, readsOtherKeys }: Effect): boolean {
+  return keys.length === 1 && !readsOtherKeys;
+}
+export function keysIn({ database, keys }: Effect): KeyName[] {
+  return keys.map((key) => ({ database, key }));
+}
+
 /** The only element of an increment for which `continuesKey` is true. As the name of its sum, it changes nothing. */
 export const CONTINUES_KEY = "";
 

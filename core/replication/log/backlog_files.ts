@@ -24,7 +24,7 @@ import { logBase } from "../../effects/log_codec.ts";
 import type { LogBase } from "../../effects/log_entry.ts";
 import type { ArchivedBytes } from "../../system/log_archive.ts";
 import { type BacklogFolder, decoded, encoded, type FramedFile, numberOf, orUndefined } from "./backlog_folder.ts";
-import { OVERRUN_SEGMENTS } from "./backlog_pressure.ts";
+import { OVERRUN_SEGMENTS, RECEIVING_SHARE } from "./backlog_pressure.ts";
 import type { Compacted } from "./compaction.ts";
 import type { KeyTimes } from "./key_times.ts";
 import type { TimesHead } from "../messages/times_parts.ts";
@@ -103,10 +103,11 @@ export class BacklogFiles {
   get isFull(): boolean {
     return !this.isKept && this.#folder.bytes >= this.#folder.maxBytes;
   }
-  /** True if the files of all logs, with `addedBytes` more, exceed a limit that they don't enforce by themselves. */
+  /** True if the files of all logs, with `addedBytes` more, leave no room for entries of other datacenters. */
   isOverrun(addedBytes: number): boolean {
     const { bytes, replacedBytes, maxBytes, unitBytes } = this.#folder;
-    return this.isKept && bytes + replacedBytes + addedBytes >= Math.max(maxBytes, OVERRUN_SEGMENTS * unitBytes);
+    return this.isKept &&
+      bytes + replacedBytes + addedBytes >= Math.max(RECEIVING_SHARE * maxBytes, OVERRUN_SEGMENTS * unitBytes);
   }
   get isKept(): boolean {
     return this.#folder.isKept();

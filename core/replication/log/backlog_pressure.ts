@@ -6,7 +6,7 @@
  *     1/4 left after that                           also removes the changes to keys with a home, if they are 1/16
  *     1/4 left even then                            accepts only overwrites of merged keys, which replace each other
  *     3/4 left even then, or all of it for now      accepts only deletions
- *     7/8                                           drops what the other datacenters have received
+ *     7/8                                           takes no entries from other datacenters, and drops what they have
  *     all of a limit that deleting can't raise      accepts no writes to merged keys
  *
  * Other writes stop that early because a backlog also takes the entries of the other side when an outage ends. If it has
@@ -32,22 +32,17 @@ export interface BacklogLimits extends Amount {
 export interface Pressure {
   readonly pass: "compact" | "thin" | undefined;
   readonly accepted: Accepted;
-  readonly dropsReceived: boolean;
 }
 
+/** The rest of the limit is for this datacenter's clients. */
+export const RECEIVING_SHARE = 7 / 8;
 /** The size at which a backlog is compacted at the latest. */
 const FIRST_PASS_SEGMENTS = 256;
 /** A smaller one never counts as overrun, because one segment more or less mustn't decide that. */
 export const OVERRUN_SEGMENTS = 16;
 
-export const NO_USAGE: BacklogUsage = {
-  total: { bytes: 0, count: 0 },
-  compacted: { bytes: 0, count: 0 },
-  merged: { bytes: 0, count: 0 },
-};
-
 export function usageOf(segments: Iterable<EntrySegment>): BacklogUsage {
-  const { total, compacted, merged } = structuredClone(NO_USAGE);
+  const [total, compacted, merged] = [{ bytes: 0, count: 0 }, { bytes: 0, count: 0 }, { bytes: 0, count: 0 }];
   const add = (sum: { bytes: number; count: number }, bytes: number, count: number) => {
     sum.bytes += bytes;
     sum.count += count;
@@ -79,7 +74,6 @@ export function pressureOf({ total, compacted, merged }: BacklogUsage, limits: B
   return {
     pass: thins ? "thin" : hasGrown ? "compact" : undefined,
     accepted: (Accepted.None - levels.indexOf(true)) as Accepted,
-    dropsReceived: shareOf(total) >= 7 / 8,
   };
 }
 

@@ -8,9 +8,8 @@
  *     INCR k, (SET k 5 IFEQ 1)            none, so the value of a datacenter that never applied that step must win
  */
 import { Test } from "../../effects/conditions.ts";
-import type { Effect } from "../../effects/effect.ts";
+import { type Effect, isAlone } from "../../effects/effect.ts";
 import { toKeyName } from "./entry_log.ts";
-import { isAlone } from "./merge.ts";
 import { type Codecs, hasPart, isAnchor, isKeyExpiry, isOverwrite, type Step } from "./steps.ts";
 import type { Timeline } from "./timeline.ts";
 

@@ -382,7 +382,7 @@ export class EntryLog {
     const segments = this.#entries.archived.slice(0, -RELOADED_FILES);
     return segments.slice(0, segments.findLastIndex(({ end }) => end <= this.storedAfter) + 1);
   }
-  /** True if more entries would make the backlog exceed its limit. */
+  /** True if the backlog has no room for entries of other datacenters. */
   get isOverrun(): boolean {
     return this.oldest < this.after && this.#files?.isOverrun(this.bytes - this.#memory.maxBytes) === true;
   }

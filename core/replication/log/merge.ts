@@ -158,7 +158,3 @@ export function empties(flush: Effect, database: number): boolean {
 export function namesOf({ database, keys }: Effect): string[] {
   return keys.map((key) => nameOf(database, key));
 }
-/** True if the effect can be replayed without regard to other keys. */
-export function isAlone({ keys, readsOtherKeys }: Effect): boolean {
-  return keys.length === 1 && !readsOtherKeys;
-}

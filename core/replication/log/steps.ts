@@ -9,13 +9,13 @@ import {
   seenIn,
   Test,
 } from "../../effects/conditions.ts";
-import { type Effect, EffectKind, type EntryId, isExpired } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isAlone, isExpired } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import type { PartChange, PartCodec } from "../../effects/parts.ts";
 import { datacenterOf } from "../cluster/epochs.ts";
 import { toKeyName } from "./entry_log.ts";
 import type { Time } from "./key_changes.ts";
-import { changesAllKeys, databasesOf, empties, isAlone, isFlush, namesOf } from "./merge.ts";
+import { changesAllKeys, databasesOf, empties, isFlush, namesOf } from "./merge.ts";
 import { changeByKind, effectsOn } from "./part_history.ts";
 
 export interface Codecs {

@@ -4,20 +4,23 @@
  *
  *     entry                                                           fate
  *     a newer overwrite or flush has replaced all that it changed     replaced
+ *     or newer assignments and expiry times have (replaced_parts.ts)
  *     it changes only keys whose home has written it, or publishes    repairable
  *     anything else                                                   needed
  *
  * An overwrite replaces nothing if it has a condition or reads other keys, and nothing that a surviving entry builds on.
  */
 import { isAtNote } from "../../effects/conditions.ts";
-import { type Effect, EffectKind, type KeyName, marksExpired } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type KeyName, keysIn, marksExpired } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, timestampOf } from "../../effects/entry_codec.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { PseudoKey } from "../../effects/message_effect.ts";
+import type { PartCodec } from "../../effects/parts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
+import { ReplacedParts } from "./replaced_parts.ts";
 
 /** An entry has the highest fate of its effects. */
 export const Fate = { Replaced: 0, Repairable: 1, Needed: 2 } as const;
@@ -28,6 +31,7 @@ export interface SurvivorRules {
   keysOf(effect: Effect): readonly KeyName[];
   /** True if the key has a home. With `epoch`, that must be the epoch's datacenter. */
   isAtHome(key: KeyName, epoch: number | undefined): boolean;
+  readonly parts?: Pick<PartCodec, "changesOf"> | undefined;
 }
 
 const ALL_DATABASES = -1;
@@ -39,9 +43,11 @@ export class Survivors {
   /** By key, and by flushed database: the timestamp before which changes are replaced. */
   #overwrites = new NameTable(1);
   readonly #flushes = new Map<number, number>();
+  #parts: ReplacedParts;
 
   constructor(rules: SurvivorRules) {
     this.#rules = rules;
+    this.#parts = new ReplacedParts(rules.parts);
   }
 
   fateOf(bytes: Uint8Array, offset: number): Fate {
@@ -53,6 +59,7 @@ export class Survivors {
     while (effects.next()) {
       const isExact = effects.kind === EffectKind.Exact;
       if (effects.database === LOCKS_DATABASE) continue;
+      if (mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
       if (!effects.hasKeys) {
         const isReplaced = effects.kind === EffectKind.Overwrite && this.#flushedAt(flushedBy(effects)) > timestamp;
         raise(isReplaced ? Fate.Replaced : Fate.Needed);
@@ -74,13 +81,18 @@ export class Survivors {
   /** To be called for each entry that stays. */
   keep(bytes: Uint8Array, offset: number): void {
     const [effects, timestamp] = [this.#effects, timestampOf(bytes, offset)];
-    let replaces = this.#read(bytes, offset);
+    const isShipped = this.#read(bytes, offset);
+    let replaces = isShipped;
     while (effects.next()) {
       replaces &&= !isAtNote(effects);
       if (replaces && isOverwrite(effects)) this.#addOverwrite(effects, timestamp);
     }
     for (effects.rewind(); effects.next();) {
       if (effects.kind !== EffectKind.Exact && !isOverwrite(effects)) this.#protect(effects);
+    }
+    for (const effect of isShipped ? effects.decode().reverse() : []) {
+      if (replaces) this.#parts.keep(effect, timestamp);
+      else for (const key of keysIn(effect)) this.#parts.endRun(key);
     }
   }
   #addOverwrite(effects: EffectList, timestamp: number): void {
@@ -97,6 +109,7 @@ export class Survivors {
   }
   #protect(effects: EffectList): void {
     if (!effects.hasKeys) {
+      this.#parts = new ReplacedParts(this.#rules.parts);
       this.#overwrites = new NameTable(1);
       return this.#flushes.clear();
     }
@@ -105,6 +118,7 @@ export class Survivors {
       const record = this.#overwrites.find(database, encodeLatin1(key), 0, key.length, false);
       if (record !== NO_RECORD) this.#overwrites.set(record, 0, 0);
       if (this.#flushedAt(database) > 0) this.#flushes.clear();
+      this.#parts.endRun({ database, key });
     }
   }
 
@@ -128,13 +142,13 @@ function isOverwrite(effects: EffectList): boolean {
   const { kind, readsOtherKeys, hasElements } = effects;
   return kind === EffectKind.Overwrite && !readsOtherKeys && !(hasElements && marksExpired(kind, effects.firstElement));
 }
+function mayBePart({ kind }: EffectList): boolean {
+  return kind === EffectKind.Other || kind === EffectKind.Add || kind === EffectKind.Expiry;
+}
 function flushedBy(flush: EffectList): number {
   return flush.hasElements ? Number(flush.firstElement) : ALL_DATABASES;
 }
 /** A client's key with such a name must not replace what merely borrows it. */
 function isPseudoKey(bytes: Uint8Array, start: number, end: number): boolean {
   return pseudoKeys.some((key) => key.length === end - start && key === decodeLatin1(bytes, start, end));
-}
-function keysIn({ database, keys }: Effect): KeyName[] {
-  return keys.map((key) => ({ database, key }));
 }

@@ -64,9 +64,14 @@ export class Backlogs {
     const replicas = this.#parts.replicas().filter(({ log }) => log.oldest < log.after && log.isOwn !== undefined);
     if (replicas.length === 0 || !this.#areCompacted) return Accepted.All;
     const usage = usageOf(replicas.flatMap(({ log }) => log.compactable));
-    const { pass, accepted, dropsReceived } = pressureOf(usage, this.#limitsOf(replicas[0]!.log.segmentBytes));
+    const { pass, accepted } = pressureOf(
+      usage,
+      this.#limitsOf(replicas[0]!.log.segmentBytes),
+    );
+    const mayShrink = pass !== undefined || this.#running !== undefined;
     for (const { log } of replicas) {
-      log.releaseUpTo(Math.max(log.sharedWithOthers(), dropsReceived || log.isOverrun ? log.lastReceived : 0));
+      const isNeeded = !mayShrink && (log.isOverrun || accepted >= Accepted.Deletions);
+      log.releaseUpTo(Math.max(log.sharedWithOthers(), isNeeded ? log.lastReceived : 0));
     }
     const least = replicas.some(({ log }) => log.isUnsaved) ? Accepted.Deletions : Accepted.All;
     if (pass !== undefined && this.#running === undefined) this.#begin(replicas, pass === "thin");
@@ -82,6 +87,7 @@ export class Backlogs {
     const replica = replicas[gains.indexOf(Math.max(...gains))]!;
     const pass = replica.log.compaction({
       thins,
+      parts: node.protocol.parts,
       keysOf: node.protocol.keysOf,
       isAtHome(key, epoch) {
         const home = node.homes?.homeOf(key);

@@ -12,9 +12,9 @@ export type ViolationKind = keyof typeof invariants;
 
 /**
  * What both sides write, beyond the size of their disks. `overwrites`: a few merged keys. `homes`: queues and jobs with a
- * home. `fields`: merged hashes, until the backlog is full.
+ * home. `sessions`: fields and expiry times of merged hashes. `increments`: their counters, until the backlog is full.
  */
-export const loads = ["overwrites", "homes", "fields"] as const;
+export const loads = ["overwrites", "homes", "sessions", "increments"] as const;
 export type Load = typeof loads[number];
 
 /** `absence`: a replica misses most of the outage, and is then the primary. `flap`: the link is back for a moment. */
@@ -25,6 +25,8 @@ export interface Plan {
   /** The first region is the home, and "us" is cut off. */
   readonly nodes: Readonly<Record<string, number>>;
   readonly store: "file" | "redis";
+  /** Of each link between regions, in each direction. */
+  readonly bytesPerSecond: number;
   readonly load: Load;
   readonly faults: readonly Fault[];
 }
@@ -35,5 +37,11 @@ export function generate(seed: number, chosen: readonly Load[] = loads): Plan {
   const nodes = { eu: pick([1, 1, 1, 3, 3, 4]), us: 1, ...random.below(3) === 0 && { ap: 1 } };
   const store = pick(["file", "file", "redis"] as const);
   const isPossible = (fault: Fault) => fault === "absence" ? nodes.eu > 1 : fault !== "power" || store === "file";
-  return { nodes, store, load: pick(chosen), faults: faults.filter((one) => random.below(2) === 0 && isPossible(one)) };
+  return {
+    nodes,
+    store,
+    bytesPerSecond: pick([250_000, 1_000_000]),
+    load: pick(chosen),
+    faults: faults.filter((one) => random.below(2) === 0 && isPossible(one)),
+  };
 }

@@ -28,8 +28,7 @@ async function run(world: OutageWorld): Promise<void> {
   world.trace(JSON.stringify(plan));
   const regions = Object.keys(plan.nodes);
   if (world.isTraced) world.spawn(traceDisks(world));
-  for (const region of regions) for (let i = 0; i < plan.nodes[region]!; i++) await world.add(region);
-  await world.settle();
+  await world.build();
   await world.mustHome(world.machines[0]!, "prefix m:", MERGED);
   for (let i = 0; i < 10; i++) await world.set("eu", `old${i}`, "before");
   await world.sleep(1000);
@@ -40,10 +39,12 @@ async function run(world: OutageWorld): Promise<void> {
   await absent?.stop();
   const dueAt = new Map(plan.faults.map((fault) => [fault, fault === "absence" ? ROUNDS - 20 : random.below(ROUNDS)]));
   const refused = new Set<string>();
+  // What can't be replaced must stay below a quarter of the limit, beyond which `HSET` is refused.
+  const partsEvery = plan.load === "sessions" ? 100 : 20;
   for (let round = 0; round < ROUNDS; round++) {
     for (const [fault, at] of dueAt) if (at === round) await strike(world, fault);
     for (const region of regions) {
-      if (round % 20 === 0 && !await changeParts(world, region, round)) refused.add(region);
+      if (round % partsEvery === 0 && !await changeParts(world, region, round)) refused.add(region);
       if (!await loaders[plan.load](world, region, round)) refused.add(region);
     }
     await world.sleep(ROUND_MS);
@@ -88,7 +89,7 @@ async function moveHome(world: OutageWorld): Promise<void> {
 async function changeParts(world: OutageWorld, region: string, round: number): Promise<boolean> {
   const [n, name] = [world.random.below(3), `${region}${round}`];
   if (!await world.write(region, "INCR", `m:counter${n}`)) return false;
-  world.noteIncrement(`m:counter${n}`);
+  world.noteIncrement(`GET m:counter${n}`);
   if (!await world.write(region, "HSET", `m:hash${n}`, name, "1")) return false;
   world.noteElement(`HKEYS m:hash${n}`, name);
   if (!await world.write(region, "RPUSH", `m:list${n}`, name)) return false;
@@ -110,34 +111,45 @@ const loaders: Readonly<Record<Load, (world: OutageWorld, region: string, round:
     await world.must(region, "HSET", `job${round}`, "data", valueOf(region, round));
     world.expected.set(`HKEYS job${round}`, ["data"]);
     await world.must(region, "INCR", "ticket");
-    world.noteIncrement("ticket");
+    world.noteIncrement("GET ticket");
     if (round % 40 === 0) return true;
     await world.must(region, "HDEL", `job${round}`, "data");
     if (round % 10 === 0) world.expected.set(`HKEYS job${round}`, []);
     else world.expected.delete(`HKEYS job${round}`);
     return true;
   },
-  async fields(world, region, round) {
+  async sessions(world, region, round) {
+    const [key, field] = [`m:session${world.random.below(2)}`, world.pick([region, "shared"])];
+    const value = valueOf(region, round).slice(0, VALUE_BYTES / 2);
+    await world.must(region, "HSET", key, field, value);
+    world.expected.set(`HGET ${key} ${field}`, value);
+    const time = String(Math.floor(world.clock.wall()) + 3_600_000);
+    await world.must(region, "PEXPIREAT", key, time);
+    world.expected.set(`PEXPIRETIME ${key}`, time);
+    await world.sleep(2);
+    return true;
+  },
+  async increments(world, region, round) {
     if (region === "ap") return true;
     // The entries that arrive while the link is back can take the room for overwrites.
     if (round % 10 === 0 && !world.plan.faults.includes("flap")) await world.set(region, "m:page", `${region}${round}`);
     if (round % 10 === 0 && region === "eu") await world.set(region, "lock", String(round));
-    const field = `${region}${round % 4}`;
-    if (!await world.write(region, "HSET", `m:profile${round % 4}`, field, valueOf(region, round))) return false;
-    world.expected.set(`HGET m:profile${round % 4} ${field}`, valueOf(region, round));
+    const [key, field] = [`m:totals${round % 4}`, valueOf("field", 0)];
+    if (!await world.write(region, "HINCRBY", key, field, "1")) return false;
+    world.noteIncrement(`HGET ${key} ${field}`);
     return true;
   },
 };
 
 async function checkLimit(world: OutageWorld, refused: ReadonlySet<string>): Promise<void> {
   const { load, faults } = world.plan;
-  if (load !== "fields" && refused.size > 0) world.report("needless-refusal", `${[...refused]} refused a write`);
+  if (load !== "increments" && refused.size > 0) world.report("needless-refusal", `${[...refused]} refused a write`);
   await world.sleep(4000);
   for (const machine of world.machines) {
     const bytes = world.backlogBytesOf(machine);
     if (bytes > 0.55 * DISK_BYTES) world.report("unbounded", `${machine} has a backlog of ${bytes} bytes`);
   }
-  if (load !== "fields" || faults.includes("flap")) return;
+  if (load !== "increments" || faults.includes("flap")) return;
   const text = world.in("us")[0]!.node!.datacenters.statuses[0]?.text ?? "";
   if (!refused.has("us") || !text.includes("fills the backlog")) world.report("unbounded", `status says: ${text}`);
 }

@@ -25,6 +25,20 @@ export class OutageWorld extends Regions<ViolationKind> {
   constructor(readonly plan: Plan, seed: number, print?: (line: string) => void) {
     super({ store: plan.store, fsyncMs: 1 }, seed, print);
     this.heapLimitBytes = HEAP_BYTES;
+    // Streams that begin without a rule never learn of packets.
+    this.network.packets.rules.push(() => 0);
+  }
+  async build(): Promise<void> {
+    const { nodes, bytesPerSecond } = this.plan;
+    const hostsIn = (region: string) => this.in(region).map(({ host }) => host);
+    const regions = Object.keys(nodes);
+    for (const [i, region] of regions.entries()) {
+      for (let count = nodes[region]!; count > 0; count--) await this.add(region);
+      for (const other of regions.slice(0, i)) {
+        this.network.packets.limitBetween(hostsIn(region), hostsIn(other), bytesPerSecond);
+      }
+    }
+    await this.settle();
   }
   override addMachine(host = `10.0.0.${this.machines.length + 1}`): Machine {
     this.machines.push(new MachineWithFiles(host, this));
@@ -57,8 +71,8 @@ export class OutageWorld extends Regions<ViolationKind> {
     // The next write is later in every region.
     await this.sleep(2);
   }
-  noteIncrement(key: string): void {
-    this.expected.set(`GET ${key}`, String(Number(this.expected.get(`GET ${key}`) ?? 0) + 1));
+  noteIncrement(read: string): void {
+    this.expected.set(read, String(Number(this.expected.get(read) ?? 0) + 1));
   }
   noteElement(read: string, element: string): void {
     this.expected.set(read, [...this.expected.get(read) ?? [], element]);
@@ -72,7 +86,7 @@ export class OutageWorld extends Regions<ViolationKind> {
       const [found, right] = [isFailure(reply) ? describeReply(reply) : sorted(reply), sorted(value)];
       const short = (text: string) => text.replaceAll(/\.{9,}/g, "").slice(0, 300);
       if (found !== right) {
-        this.report("wrong-value", `${when}, ${region}> ${read}: ${short(found)}, not ${short(right)}`);
+        this.report("wrong-value", `${when}, ${region}> ${short(read)}: ${short(found)}, not ${short(right)}`);
       }
     }
   }

@@ -2,11 +2,10 @@
  * Adds to a snapshot's value the changes that it doesn't include, so that a key can be settled while clients keep
  * changing it. The result must be what the snapshot's sender has once those changes have arrived there.
  */
-import { continuesKey, type Effect, EffectKind, isExpired } from "../../../effects/effect.ts";
+import { continuesKey, type Effect, EffectKind, isAlone, isExpired } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
-import { isAlone } from "../../log/merge.ts";
 import { byTime, effectsOn, PartHistory } from "../../log/part_history.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { LogProtocol } from "../base/log_node.ts";

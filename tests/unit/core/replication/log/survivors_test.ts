@@ -3,6 +3,8 @@ import { noteOf, Test } from "../../../../../core/effects/conditions.ts";
 import { asExpired, type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
 import { entry } from "../../../../../core/effects/entry_codec.ts";
 import { messageEffect, PseudoKey, sharedMessage } from "../../../../../core/effects/message_effect.ts";
+import type { PartChange } from "../../../../../core/effects/parts.ts";
+import { wallTimeOf } from "../../../../../core/replication/log/hybrid_clock.ts";
 import { ByteWriter, encode } from "../../../../../core/lib/bytes.ts";
 import { Fate, Survivors } from "../../../../../core/replication/log/survivors.ts";
 import { effect, entryAt, increment, overwrite } from "../../../../support/log_entries.ts";
@@ -13,6 +15,12 @@ const [a, b, flush] = [overwrite("a"), overwrite("b"), keyless(EffectKind.Overwr
 const derived = { ...b, readsOtherKeys: true };
 const ifAbsent = noteOf(a, { test: Test.Absent }, 1);
 const text = encode("text");
+const assign = (...fields: string[]) => effect(EffectKind.Other, "a", "assign", ...fields);
+const expire = (ms: number) => effect(EffectKind.Expiry, "a", String(wallTimeOf(1) + ms));
+const removal = effect(EffectKind.Other, "a", "remove", "g");
+function changeOf({ elements: [verb, ...parts] }: Effect): PartChange | undefined {
+  return verb === "assign" || verb === "remove" ? { type: "hash", verb, parts } : undefined;
+}
 const script = effect(EffectKind.Other, PseudoKey.Script);
 
 /** The effects of each entry, oldest first, and its fate: replaced, at home or otherwise repairable, or needed. */
@@ -29,6 +37,15 @@ const table: readonly [string, Effect[][], string][] = [
   ["but only in its database", [[a], [{ ...a, database: 1 }], [keyless(EffectKind.Overwrite, "1")]], "NRN"],
   ["and no script", [[script], [flush], [overwrite(PseudoKey.Script)]], "NNN"],
   ["a swap moves earlier values away", [[a], [keyless(EffectKind.Other, "0 1")], [a], [flush]], "NNRN"],
+  ["an assignment replaces one to its fields", [[assign("f")], [assign("f", "g")], [assign("f")]], "RNN"],
+  ["also across an increment", [[assign("f")], [increment("a")], [assign("f")]], "RNN"],
+  ["or a snapshot", [[assign("f")], [effect(EffectKind.Exact, "a", "1:1")], [assign("f")]], "RNN"],
+  ["but not across a removal, which might then empty the key", [[assign("f")], [removal], [assign("f")]], "NNN"],
+  ["nor one that an expiry time needs", [[assign("f")], [assign("f")], [expire(900)], [assign("f")]], "RNNN"],
+  ["or a derived key", [[assign("f")], [derived], [assign("f")]], "NNN"],
+  ["nor if it has a condition", [[assign("f")], [ifAbsent, assign("f")]], "NN"],
+  ["a session keeps its last request", [[assign("f"), expire(900)], [assign("f"), expire(900)]], "RN"],
+  ["an expiry time stays unless it is renewed early", [[expire(-2)], [expire(900)], [expire(900)]], "NRN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
   ["a message stays unless it is local", [[messageEffect(text, 0, false)], [messageEffect(text, 0, true)]], "HR"],
   ["so does a write with a keyspace event", [[a, sharedMessage(text)], [a]], "HN"],
@@ -36,6 +53,7 @@ const table: readonly [string, Effect[][], string][] = [
 
 function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) => i + 1), epoch = 1): string {
   const survivors = new Survivors({
+    parts: { changesOf: (effects) => effects.map(changeOf) },
     keysOf: () => [{ database: 0, key: "a" }],
     isAtHome: ({ key }, epoch) => key === "home" && epoch === 1,
   });
