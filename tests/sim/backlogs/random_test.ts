@@ -12,3 +12,8 @@ for (const load of loads) {
     });
   }
 }
+
+Deno.test("the later expiry time wins although a node in front of Redis was killed during the outage", async () => {
+  const plan = { nodes: { eu: 1, us: 1 }, store: "redis", bytesPerSecond: 1e6, load: "sessions" } as const;
+  assertEquals(await simulate({ ...plan, faults: ["kill"] }, 2), []);
+});

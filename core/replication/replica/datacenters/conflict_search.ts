@@ -76,9 +76,8 @@ export class ConflictSearch {
   }
 
   #examine(entry: Entry, position: number): void {
-    const { effects, operations } = entry;
-    // An entry without effects holds the values of adopted snapshots.
-    if (effects.length === 0) { for (const name of operations.flatMap(namesOf)) this.#settle(name, entry); }
+    const { effects } = entry;
+    if (effects.length === 0) this.#examineValues(entry);
     let isAtFront = true;
     for (const effect of effects) {
       // If a Redis server has expired keys on its own, they are logged as `Exact` effects at the start of an entry.
@@ -87,6 +86,18 @@ export class ConflictSearch {
       for (const name of namesOf(effect)) {
         if (isSnapshot(effect)) this.#examineSnapshot(name, effect, entry);
         else if (!this.#settled.has(name)) this.#examineChange(name, effect, entry, position, isAtFront);
+      }
+    }
+  }
+  /** An entry without effects holds adopted values, each followed by the changes that were replayed on it. */
+  #examineValues(entry: Entry): void {
+    const names = entry.operations.map(namesOf);
+    for (const [i, { kind }] of entry.operations.entries()) {
+      for (const name of names[i]!) {
+        // Unlike a snapshot, a resync's value takes these changes whatever their timestamps are (copied_keys.ts).
+        const isDoubtful = kind === EffectKind.Overwrite && names[i + 1]?.includes(name);
+        if (isDoubtful && !this.#settled.has(name)) this.#findings.add(name, Rank.Unknown);
+        this.#settle(name, entry);
       }
     }
   }

@@ -30,6 +30,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import { CHAIN_MAX, ChangeChains, Flag } from "./change_chains.ts";
+import { Rank } from "./ranks.ts";
 import { Flushes, Swaps } from "./whole_databases.ts";
 
 /**
@@ -55,8 +56,7 @@ export const STEP_ENTRIES = 5000;
 export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<LogProtocol, "keysOf" | "parts"> {
   /** Called when a key has expired here, but may still exist in `datacenter`. */
   onExpiredEarly(name: string, datacenter: number): void;
-  /** Called when a key may be wrong here for a reason that has no time, and that other datacenters can't detect. */
-  onUnnoticed(name: string): void;
+  onConflict(name: string, rank: number): void;
 }
 
 export class KeyIndex {
@@ -307,7 +307,7 @@ export class KeyIndex {
         const isCreated = deletion !== undefined &&
           !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
         if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) {
-          if (isLost) this.#parts.onUnnoticed(name);
+          if (isLost) this.#parts.onConflict(name, Rank.Recovered);
           else this.#parts.onExpiredEarly(name, datacenterOf(changes.written.epoch));
         }
       }

@@ -73,7 +73,7 @@ Deno.test("KeyIndex takes under 100 bytes for a key with one change, and keeps f
   const log = new StoredLog(new MemoryDatastore(), new LogMemory(1e9, 1e9));
   const index = new KeyIndex(log, { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] }, {
     onExpiredEarly() {},
-    onUnnoticed() {},
+    onConflict() {},
     keysOf: () => [],
   });
   for (let position = 1; position <= count; position++) log.append(entryAt(position, [overwrite(`own:${position}`)]));

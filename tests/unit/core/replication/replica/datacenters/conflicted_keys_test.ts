@@ -45,7 +45,7 @@ function setUp(datacenter = A, datacenterCount = 2) {
       hasOrder: () => false,
       isOutlived: () => false,
     },
-    copied: { includedIn: () => state.included },
+    copied: { includedIn: () => state.included, overwriteOf: () => ({ timestamp: 0, epoch: 0 }) },
     shipping: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
     },
@@ -443,6 +443,14 @@ Deno.test("ConflictedKeys.begin() ignores a conflict whose snapshot was adopted"
   assertEquals(tick(), ["value k"]);
   conflicts.begin();
   assertEquals(tick(3000), []);
+});
+
+Deno.test("ConflictedKeys.begin() settles a value from a resync on which changes were replayed", () => {
+  const { replica, conflicts, tick } = setUp();
+  const operations = ["VALUE j", "VALUE k", "INCR k", "EXACT l", "INCR l"].map(effectOf);
+  replica.log.append({ ...replica.entry("A1"), operations });
+  conflicts.begin();
+  assertEquals(tick(3000), ["request k at 1"]);
 });
 
 Deno.test("ConflictedKeys.begin() remembers its predecessor's snapshot, which a worse one may cross", () => {

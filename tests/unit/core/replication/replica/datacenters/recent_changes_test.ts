@@ -10,7 +10,7 @@ import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid
 import { Rank } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
 import type { Snapshot } from "../../../../../../core/replication/replica/datacenters/snapshot_replay.ts";
 import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
-import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
+import { A, B, epochOf, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
 import { noConditions } from "../../../../../support/no_conditions.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
@@ -191,7 +191,8 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
     hasDropped: () => false,
     onMayBeEmptied() {},
     onConflict(name, rank) {
-      const doubt = rank === Rank.Unknown ? "unknown" : `at ${rank / TIMESTAMPS_PER_MS}`;
+      const doubt = { [Rank.Unknown]: "unknown", [Rank.Recovered]: "recovered" }[rank] ??
+        `at ${rank / TIMESTAMPS_PER_MS}`;
       // A datacenter that doubts its value also finds the conflict.
       if (!events.values().some((event) => event.startsWith(`doubt ${name}`))) {
         events.add(rank === Rank.Trusted ? `conflict ${name}` : `doubt ${name} ${doubt}`);
@@ -583,6 +584,15 @@ for (const [name, logged, version, operations, takesChanges] of replays) {
   });
 }
 
+Deno.test("RecentChanges.changesAfter() replays no change that an overwrite from a resync has replaced", () => {
+  const { changes } = setUp(["A1 50 INCR k"]);
+  const counts = [40, 60].map((ms) => {
+    const overwritten = { timestamp: ms * TIMESTAMPS_PER_MS, epoch: epochOf("B1") };
+    return changes.changesAfter("0:k", headOf(new VersionVector()), undefined, overwritten)?.length;
+  });
+  assertEquals(counts, [1, undefined]);
+});
+
 Deno.test("RecentChanges.changesAfter() accepts a value that lacks only dropped snapshots", () => {
   const { replica, changes } = setUp(["A1 RPUSH k a", "A1 SNAPSHOT j A1:1 #Infinity", "A1 SNAPSHOT i A1:2 #Infinity"]);
   changes.index.advance();
@@ -597,7 +607,7 @@ const expirations: [name: string, logged: string[], events: string[]][] = [
   ]],
   ["accepts an expiration after the renewed time", ["B1 10 PEXPIREAT k 40", "A1 50 GONE k"], []],
   ["accepts an expiration after a local renewal", ["A1 10 PEXPIREAT k 90", "A1 50 GONE k"], []],
-  ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["settle 0:k"]],
+  ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["doubt 0:k recovered"]],
 ];
 for (const [name, logged, expected] of expirations) {
   Deno.test(`KeyIndex.advance() ${name}`, () => {
