@@ -1,4 +1,4 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertStrictEquals } from "@std/assert";
 import { CommandKind, type Effect, EffectKind, type EntryId } from "../../../../../../core/effects/effect.ts";
 import { LogMemory } from "../../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../../core/replication/log/stored_log.ts";
@@ -583,6 +583,12 @@ for (const [name, logged, version, operations, takesChanges] of replays) {
     assertEquals(found && textsOf(found), operations);
   });
 }
+
+Deno.test("RecentChanges.merge() doesn't store a late increment twice", () => {
+  const { replica, changes } = setUp(["A1 60 INCR k"]);
+  const [merged] = changes.merge([replica.entry("B1 50 INCR k")]);
+  assertStrictEquals(merged!.operations, merged!.effects);
+});
 
 Deno.test("RecentChanges.changesAfter() replays no change that an overwrite from a resync has replaced", () => {
   const { changes } = setUp(["A1 50 INCR k"]);
