@@ -9,6 +9,7 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { runSlice } from "../../../system/slices.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
+import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
 import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { adoptedIn, isRequest, Rank, readRequest } from "./ranks.ts";
@@ -76,7 +77,9 @@ export class ConflictSearch {
   }
 
   #examine(entry: Entry, position: number): void {
-    const { effects } = entry;
+    const { effects, timestamp } = entry;
+    // It has no time to compare, and the entry after it names the same keys.
+    if (timestamp === PLACEHOLDER_TIMESTAMP) return;
     if (effects.length === 0) this.#examineValues(entry);
     let isAtFront = true;
     for (const effect of effects) {
@@ -150,7 +153,7 @@ export class ConflictSearch {
       (later.isMixed || later.epoch < id.epoch || datacenterOf(later.epoch) !== datacenter);
     const hasOrdered = needsOrder || (later !== undefined && (later.hasOrdered || later.sum !== sum));
     const oldest = Math.min(timestamp, later?.oldest ?? Infinity);
-    const ownRank = isAtFront ? Rank.Unknown : oldest < timestamp ? oldest : Rank.Trusted;
+    const ownRank = isReport ? Rank.Unknown : isAtFront ? Rank.Recovered : oldest < timestamp ? oldest : Rank.Trusted;
     const rank = Math.min(ownRank, later?.rank ?? Rank.Trusted);
     if (isMixed && hasOrdered) findings.add(name, rank);
     this.#found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum, timestamp, oldest, isReport, rank });

@@ -425,7 +425,7 @@ const searches: [name: string, entries: string[], logged?: string][] = [
   ["a server's expiration after a remote increment", ["B1 INCR k", "A1 GONE k"], "request k at 1"],
   ["a remote change that is older than an expiration", ["A1 50 EXPIRED k", "B1 40 INCR k"], "request k at 0"],
   ["a remote change that is newer than an expiration", ["A1 50 EXPIRED k", "B1 60 INCR k"]],
-  ["a remote change after a lost write", ["A1 LOST k", "B1 INCR k"], "request k at 1"],
+  ["a remote change after a lost write", ["A1 LOST k", "B1 INCR k"], "request k at 2"],
 ];
 for (const [name, entries, logged] of searches) {
   Deno.test(`ConflictedKeys.begin() ${logged === undefined ? "ignores" : "settles"} ${name}`, () => {
