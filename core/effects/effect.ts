@@ -320,3 +320,7 @@ export function asEvicted(effect: Effect): Effect {
 export function isEvicted({ kind, elements }: Effect): boolean {
   return kind === EffectKind.Exact && elements[0] === EVICTED;
 }
+/** True for a value that settles a conflict between datacenters, or a request for one. */
+export function isSnapshot({ kind, elements }: Effect): boolean {
+  return kind === EffectKind.Exact && elements.length > 0 && elements[0] !== EVICTED;
+}

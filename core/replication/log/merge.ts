@@ -8,7 +8,7 @@
  *
  * A *snapshot* is the value of one key, which a datacenter sends to the others to resolve a conflict.
  */
-import { type Effect, EffectKind, EVICTED, isExpired } from "../../effects/effect.ts";
+import { type Effect, EffectKind, isExpired, isSnapshot } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { isSharedMessage } from "../../effects/message_effect.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
@@ -86,9 +86,6 @@ export function withNewer(effect: Effect, newer: readonly Change[]): readonly Ef
   return elements.every((element) => removed.has(element)) ? [] : [effect, ...removals];
 }
 
-export function isSnapshot({ kind, elements }: Effect): boolean {
-  return kind === EffectKind.Exact && elements.length > 0 && elements[0] !== EVICTED;
-}
 /** The entries that a snapshot includes. */
 export function versionOf({ elements }: Effect): VersionVector {
   return new VersionVector(

@@ -5,10 +5,9 @@
  * An assignment also creates its key, which other changes may need. So it is only replaced within a *run*, in which
  * nothing but assignments, increments and snapshots of that key has survived.
  */
-import { type Effect, EffectKind, isAlone, type KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, isAlone, isSnapshot, type KeyName } from "../../effects/effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { wallTimeOf } from "./hybrid_clock.ts";
-import { isSnapshot } from "./merge.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 
 /** For a key, the timestamp is that of the expiry time which has ended the last run; 0 if anything else has. */

@@ -1,5 +1,5 @@
 /** What settling keys has cost. */
-import { isSnapshot } from "../../../core/replication/log/merge.ts";
+import { isSnapshot } from "../../../core/effects/effect.ts";
 import type { SimCluster } from "../../support/sim_cluster.ts";
 
 /** The number of snapshots, and of requests for them, in the first node's log. */

@@ -3,7 +3,7 @@ import { PRE_VOTE_EPOCH } from "../../../core/replication/replica/follower/pre_v
 import type { Effect, EntryId } from "../../../core/effects/effect.ts";
 import type { Entry } from "../../../core/effects/log_entry.ts";
 import { decode } from "../../../core/lib/bytes.ts";
-import { isSnapshot } from "../../../core/replication/log/merge.ts";
+import { isSnapshot } from "../../../core/effects/effect.ts";
 import { isRequest } from "../../../core/replication/replica/datacenters/ranks.ts";
 import type { Message } from "../../../core/replication/messages/messages.ts";
 import { readEntries } from "./trace.ts";

@@ -14,14 +14,14 @@
  *
  * Like the index that it belongs to, this is a cache of the log.
  */
-import { EffectKind, type EntryId } from "../../../effects/effect.ts";
+import { EffectKind, type EntryId, isSnapshot } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { PartCodec } from "../../../effects/parts.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { toKeyName } from "../../log/entry_log.ts";
 import { wallTimeOf } from "../../log/hybrid_clock.ts";
 import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
-import { isSnapshot, namesOf, versionOf } from "../../log/merge.ts";
+import { namesOf, versionOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { VersionVector } from "../../log/version_vector.ts";
 import { type KeyIndex, SKEW, SKEW_MS } from "./key_index.ts";

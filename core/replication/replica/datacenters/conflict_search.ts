@@ -4,13 +4,13 @@
  *
  * The search doesn't look at parts (log/part_history.ts), so it also settles keys whose changes were merged.
  */
-import { type Effect, EffectKind, type EntryId, isEvicted, isExpired } from "../../../effects/effect.ts";
+import { type Effect, EffectKind, type EntryId, isEvicted, isExpired, isSnapshot } from "../../../effects/effect.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import type { Clock } from "../../../system/clock.ts";
 import { runSlice } from "../../../system/slices.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
-import { isOrdered, isSnapshot, namesOf, sumOf } from "../../log/merge.ts";
+import { isOrdered, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { adoptedIn, isRequest, Rank, readRequest } from "./ranks.ts";
 import { FoundKeys, SettledKeys } from "./searched_keys.ts";

@@ -14,6 +14,7 @@ import {
   EffectKind,
   type EntryId,
   EVICTED,
+  isSnapshot,
   marksExpired,
 } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
@@ -24,7 +25,7 @@ import { nameOf } from "../../log/entry_log.ts";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { type Expiration, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import type { KeyNames } from "../../log/key_names.ts";
-import { databasesOf, isFlush, isSnapshot, mayNameSum, namesOf, sumOf } from "../../log/merge.ts";
+import { databasesOf, isFlush, mayNameSum, namesOf, sumOf } from "../../log/merge.ts";
 import { NO_RECORD } from "../../log/name_table.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
