@@ -384,8 +384,8 @@ export type Conf = {
    */
   readonly backlogBytes: number;
   /**
-   * `backlog_memory`: Memory per node or worker for merging those writes, which take 32 bytes each. As much again
-   * holds the times of their keys, for a resync. 0: a quarter of the heap limit.
+   * `backlog_memory`: Memory per node or worker for merging those writes, which take 32 bytes each. 0: a quarter of
+   * the heap limit.
    */
   readonly backlogMemoryBytes: number;
   /**

@@ -313,6 +313,8 @@ export function marksExpired(kind: EffectKind, element: string): boolean {
  * it. Merging doesn't see it (replication/replica/eviction/evicted_keys.ts).
  */
 export const EVICTED = "evicted";
+/** The first element of an `Exact` effect that requests a snapshot (replication/replica/datacenters/ranks.ts). */
+export const SNAPSHOT_REQUEST = "?";
 
 export function asEvicted(effect: Effect): Effect {
   return { ...effect, kind: EffectKind.Exact, elements: [EVICTED] };

@@ -24,7 +24,7 @@
  */
 import { BinaryError, BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
 import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES, VIEWED_BYTES_MIN } from "../lib/bytes.ts";
-import { type Effect, EffectKind, type KeyName } from "./effect.ts";
+import { type Effect, EffectKind, EVICTED, type KeyName, marksExpired, SNAPSHOT_REQUEST } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
 
@@ -340,4 +340,11 @@ function writeArgs({ bytes, start, offsets }: Request, { args, count }: KeyList,
     integer.write(offsets[arg + 1]! - offsets[arg]!, out);
     out.copy(bytes, start + offsets[arg]!, start + offsets[arg + 1]!);
   }
+}
+
+/** For the list's current effect. False for expirations, evictions, requests for a snapshot and what else stays local. */
+export function isShipped({ kind, hasElements, firstElement }: EffectList): boolean {
+  if (!hasElements) return kind !== EffectKind.Exact;
+  if (kind === EffectKind.Exact) return firstElement !== EVICTED && firstElement !== SNAPSHOT_REQUEST;
+  return !marksExpired(kind, firstElement);
 }

@@ -97,7 +97,7 @@ class Watch {
   /** The peak number of writes in the backlog since `cutAt`. */
   waited = 0;
   /** What was last logged about this outage, and when. */
-  logged: "nothing" | "outage" | "full" | "exceeded log" | "lacks times" | "recovery" = "nothing";
+  logged: "nothing" | "outage" | "full" | "exceeded log" | "recovery" = "nothing";
   loggedAt = 0;
   progressMs = PROGRESS_MS;
   /** Since when the reports have shown that the datacenters have caught up, and are in sync. Infinity if they don't. */
@@ -307,11 +307,10 @@ export class DatacenterWatches<N extends RingNode> {
     else if (watch.phase === "recovering") this.#logRecovery(name, watch, now);
   }
   #logOutage(name: string, watch: Watch, now: number): void {
-    if (now - watch.heardAt < LOG_AFTER_MS || watch.logged === "lacks times") return;
-    const { exceedsLog, lacksTimes, isFull } = this.#linkOf(name, watch)?.backlog ?? {};
-    const hasExceeded = exceedsLog || watch.logged === "exceeded log";
+    if (now - watch.heardAt < LOG_AFTER_MS || watch.logged === "exceeded log") return;
+    const { exceedsLog, isFull } = this.#linkOf(name, watch)?.backlog ?? {};
     const wasFull = isFull || watch.logged === "full";
-    const next = lacksTimes ? "lacks times" : hasExceeded ? "exceeded log" : wasFull ? "full" : "outage";
+    const next = exceedsLog ? "exceeded log" : wasFull ? "full" : "outage";
     if (watch.logged === next) return;
     watch.logged = next;
     this.#node.logger.warn("{status}", fieldsOf(this.#statusOf(name, watch)!));

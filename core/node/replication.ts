@@ -34,8 +34,8 @@ import type { Clients } from "./clients.ts";
 const HEAP_SHARE = 1 / 8;
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
 /** The default of `backlog_memory`, relative to the heap, and its minimum. */
-const TIMES_SHARE = 1 / 4;
-const TIMES_BYTES_MIN = 64 * 1024 * 1024;
+const MERGING_SHARE = 1 / 4;
+const MERGING_BYTES_MIN = 64 * 1024 * 1024;
 /** The maximum bytes of client requests that wait for their primary. Above it, clients are throttled. */
 const REQUEST_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -58,7 +58,10 @@ export interface ReplicationOwner {
   readonly states: { set(state: "LEAVING"): unknown };
   readonly timeouts: Pick<Timeouts, "scale">;
   readonly metrics: { readonly stats: Pick<Stats, "missed_writes"> };
-  readonly autoRepair: { request(reason: string, cause?: RepairCause): void; readonly isPendingForGaps: boolean };
+  readonly autoRepair: {
+    request(reason: string, cause?: RepairCause): void;
+    readonly pendingCause: RepairCause | undefined;
+  };
   readonly verifier: Pick<Verifier, "repair" | "movePrivateCopies">;
   readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
@@ -91,7 +94,7 @@ export function createReplication(
   const heapBytes = heapBudgetOf(processInfo);
   const sizes = {
     ...logSizes(Math.min(LOG_BYTES_MAX, heapBytes * HEAP_SHARE), stepBytesMaxOf(options.maxRequestBytes)),
-    keyTimes: options.logs?.backlogMemoryBytes || Math.max(TIMES_BYTES_MIN, heapBytes * TIMES_SHARE),
+    merging: options.logs?.backlogMemoryBytes || Math.max(MERGING_BYTES_MIN, heapBytes * MERGING_SHARE),
   };
   const requestBytesMax = Math.min(REQUEST_BYTES_MAX, backpressure.requests.limitBytes / 2);
   const offersLog = options.logs?.areOffered ?? false;
@@ -154,7 +157,7 @@ export function createReplication(
     repair: (rule) => owner.verifier.repair(rule),
     areRepaired: () => owner.repairs.held.areRepaired,
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
-    awaitsRepair: () => owner.autoRepair.isPendingForGaps,
+    pendingRepair: () => owner.autoRepair.pendingCause,
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),
     markWrites() {
       const marks = new Map(owner.clients.list().map((client) => [client, client.replies.order.markWrites()]));

@@ -19,8 +19,6 @@ export interface DatacenterBacklog {
   readonly streams?: number | undefined;
   /** True if the replication log no longer has all of the writes, so the datacenter needs a partial resync. */
   readonly exceedsLog: boolean;
-  /** True if it has also forgotten when their keys were written, so that older values can win that resync. */
-  readonly lacksTimes?: boolean | undefined;
   /** True if a primary refuses writes to merged keys, because it has no room for them. */
   readonly isFull?: boolean | undefined;
   /** During the resync: how many keys were sent, and how many are left, if known. */
@@ -88,7 +86,6 @@ export function sumOfBacklogs(backlogs: readonly DatacenterBacklog[]): Datacente
   return {
     ...sumOfUnsent(backlogs),
     exceedsLog: backlogs.some(({ exceedsLog }) => exceedsLog),
-    lacksTimes: backlogs.some(({ lacksTimes }) => lacksTimes),
     isFull: backlogs.some(({ isFull }) => isFull),
     keysCopied: copies.length === 0 ? undefined : copies.reduce((sum, { keysCopied }) => sum + keysCopied!, 0),
     keysLeft: copies.length === 0 || copies.some(({ keysLeft }) => keysLeft === undefined)
@@ -211,12 +208,11 @@ export function fieldsOfFigures(
 
 function describeBacklog(backlog: DatacenterBacklog | undefined): string {
   if (backlog === undefined) return "its replicas miss all writes";
-  const { writes, exceedsLog, lacksTimes, isFull } = backlog;
+  const { writes, exceedsLog, isFull } = backlog;
   const waiting = `${amount(writes, "write")} ${writes === 1 ? "waits" : "wait"}`;
   if (isFull) return `${waiting}, which fills the backlog: writes to merged keys are refused. ${FULL_BACKLOG_REMEDY}`;
   if (!exceedsLog) return waiting;
-  const risk = lacksTimes ? ", in which older values can win and deleted keys can return" : "";
-  return `${waiting}, more than the replication log holds: it will need a partial resync${risk}`;
+  return `${waiting}, more than the replication log holds: it will need a resync`;
 }
 
 function describeProgress({ writes, keysCopied, keysLeft }: DatacenterBacklog, waited: number): string {

@@ -192,7 +192,6 @@ const link = object({
     writes: number(),
     ms: number(),
     exceedsLog: fallback(boolean(), false),
-    lacksTimes: optional(boolean()),
     isFull: optional(boolean()),
     keysCopied: orUndefined(number()),
     keysLeft: orUndefined(number()),

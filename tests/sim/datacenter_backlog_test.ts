@@ -1,5 +1,5 @@
 /** A long outage between two datacenters, during which the nodes of one are restarted. */
-import { assert, assertEquals, assertMatch } from "@std/assert";
+import { assertEquals, assertMatch } from "@std/assert";
 import { BACKLOG_FOLDER, racks, SimCluster, type SimClusterOptions } from "../support/sim_cluster.ts";
 import { callMemcached, connectMemcached } from "../support/sim_memcached.ts";
 
@@ -66,29 +66,35 @@ for (const how of ["stop", "crash"] as const) {
   });
 }
 
-const overflows = { "in files": [1, true], "only on the other replicas": [3, false] } as const;
-for (const [where, [count, hasDisks]] of Object.entries(overflows)) {
-  Deno.test(`in a cache, the later write wins after an overflow and a restart, if the times are ${where}`, async () => {
-    for (const other of ["a", "z"]) {
-      const conf = { replication: "ordered", maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" } as const;
-      const options = { hasDisks, hasBacklogFiles: hasDisks, archiveBytes: 0, conf };
-      const { cluster, restart, heal } = await startOutage(other, count, options);
+for (const isRestarted of [false, true]) {
+  Deno.test(`after an overflow${isRestarted ? " and a restart" : ""}, a cache has no outdated value`, async () => {
+    const conf = { replication: "ordered", maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" } as const;
+    const options = { hasDisks: true, hasBacklogFiles: true, archiveBytes: 0, conf };
+    for (const [other, filled] of [["a", [0, 1]], ["z", [0, 1]], ["a", [0]], ["a", [1]]] as const) {
+      const { cluster, restart, heal } = await startOutage(other, 1, options, [...filled]);
       await using _ = cluster;
-      await restart("crash");
+      await cluster.call(1, "SET", "ours", "new");
+      if (isRestarted) await restart("crash");
       await heal();
-      assertEquals(await cluster.engines("MGET", "set", "deleted", "theirs"), Array(count + 1).fill("[new nil new]"));
-      assert(!cluster.logger.lines.some((line) => line.includes("older values can win")));
+      const [here, there] = await valuesOf(cluster, "set", "deleted", "theirs", "counter", "old", "ours");
+      assertEquals(here, there);
+      assertMatch(here!, /^\[(new|nil) nil (new|nil) (2|nil) 0 new\]$/, `${here} with ${other} and ${filled}`);
     }
   });
 }
 
-Deno.test("after an overflow, a cache deletes the keys that both sides have changed", async () => {
-  const conf = { replication: "ordered", maxMemoryBytes: 2 ** 30, maxMemoryPolicy: "allkeys-lru" } as const;
-  const { cluster, heal } = await startOutage("a", 1, { hasDisks: true, hasBacklogFiles: true, archiveBytes: 0, conf });
-  await using _ = cluster;
-  await heal();
-  assertEquals(await valuesOf(cluster, "set", "old", "counter"), Array(2).fill("[new 0 nil]"));
-});
+for (const other of ["a", "z"]) {
+  Deno.test(`a resync of "${other}" that has lost the names of the keys deletes those that were deleted`, async () => {
+    const { cluster, restart, heal } = await startOutage(other, 1, { hasDisks: true, archiveBytes: 0 }, []);
+    await using _ = cluster;
+    await cluster.call(1, "DEL", "old");
+    await cluster.call(0, "SET", "created", "there");
+    for (let i = 0; i < 40; i++) await cluster.call(1, "SET", "filler", "x".repeat(500));
+    await restart("crash");
+    await heal();
+    assertEquals(await valuesOf(cluster, "old", "theirs", "counter", "created"), Array(2).fill("[nil new 2 there]"));
+  });
+}
 
 const losses = {
   "lose their data": {},
@@ -107,7 +113,7 @@ for (const [loss, options] of Object.entries(losses)) {
 
 for (const [store, options] of Object.entries({ embedded: {}, "in Redis": { hasRedis: true } })) {
   for (const [lost, nodes] of Object.entries({ "there": [0], "here": [1], "on both sides": [0, 1] })) {
-    Deno.test(`a flush deletes only the earlier keys of another datacenter, ${store}, with entries lost ${lost}`, async () => {
+    Deno.test(`a flush reaches another datacenter, ${store}, with entries lost ${lost}`, async () => {
       for (const other of store === "embedded" ? ["a", "z"] : ["a"]) {
         const { cluster, fill, heal } = await startOutage(other, 1, { ...options, archiveBytes: 0 }, []);
         await using _ = cluster;
@@ -120,14 +126,16 @@ for (const [store, options] of Object.entries({ embedded: {}, "in Redis": { hasR
         await fill(nodes);
         await heal();
         const values = await valuesOf(cluster, "old", "theirs", "counter", "set", "ours", "created");
-        assertEquals(values, Array(2).fill("[nil nil nil later later 1]"), other);
-        assert(!cluster.logger.lines.some((line) => line.includes("older values can win")));
+        assertEquals(values[0], values[1], other);
+        // The order of a flush and a lost write isn't known.
+        if (lost === "here") assertEquals(values[0], "[nil nil nil later later 1]", other);
+        else assertMatch(values[0]!, /^\[nil (nil|new) (nil|1) (nil|later) later (nil|1)\]$/);
       }
     });
   }
 }
 
-Deno.test("a flush_all that the backlog has lost deletes only the earlier items of another datacenter", async () => {
+Deno.test("a flush_all that the backlog has lost leaves no earlier item in another datacenter", async () => {
   await using cluster = await SimCluster.start([...racks(1, 1, "a"), ...racks(1, 1, "b")], {
     splitsOnceIn: 1000,
     heapLimitBytes: 80_000,
@@ -145,36 +153,16 @@ Deno.test("a flush_all that the backlog has lost deletes only the earlier items 
   cluster.cut(0, 1);
   await call(0, "set earlier 0 0 1\r\n2", 2000);
   await call(1, "flush_all");
-  await call(0, "set later 0 0 1\r\n3");
   for (const node of [0, 1]) {
     for (let i = 0; i < 40; i++) await call(node, `set filler 0 0 500\r\n${"x".repeat(500)}`, 0);
   }
   cluster.heal(0, 1);
   await cluster.clock.run(10_000);
   for (const node of [0, 1]) {
-    const values = await Array.fromAsync(["old", "earlier", "later"], (key) => call(node, `mg ${key} v`));
-    assertEquals(values, [["EN"], ["EN"], ["VA 1", "3"]]);
+    const values = await Array.fromAsync(["old", "earlier"], (key) => call(node, `mg ${key} v`));
+    assertEquals(values, [["EN"], ["EN"]]);
   }
 });
-
-for (const cause of ["a swap", "too many keys"]) {
-  Deno.test(`a node warns once when it no longer has the times of the keys in its backlog, after ${cause}`, async () => {
-    const conf = { replication: "ordered", backlogMemoryBytes: 2000 } as const;
-    const { cluster, fill, heal } = await startOutage("a", 1, { archiveBytes: 0, conf });
-    await using _ = cluster;
-    const countWarnings = () => cluster.logger.lines.filter((line) => line.includes("older values can win")).length;
-    await cluster.clock.run(5000);
-    assertEquals(countWarnings(), 0);
-    if (cause === "a swap") await cluster.call(1, "SWAPDB", 0, 1);
-    else await cluster.call(1, "MSET", ...Array.from({ length: 60 }, (_, i) => `key${i}`));
-    await fill();
-    await cluster.clock.run(10_000);
-    assertEquals(countWarnings(), 1);
-    if (cause === "a swap") return;
-    await heal();
-    assertEquals(await valuesOf(cluster, "set", "deleted", "theirs", "key58"), Array(2).fill("[new nil new key59]"));
-  });
-}
 
 Deno.test("a cluster with one datacenter has no backlog", async () => {
   const options = { hasDisks: true, hasBacklogFiles: true, heapLimitBytes: 80_000, splitsOnceIn: 1000 };

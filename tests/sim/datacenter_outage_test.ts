@@ -119,7 +119,7 @@ Deno.test("operators learn that the writes that wait exceed the log, and how man
   const [line, ...others] = Object.keys(takeLines(cluster)).toSorted();
   assertMatch(
     line!,
-    /^warn: dc2 can't be reached; \d+ writes wait, more than the replication log holds: it will need a partial resync/,
+    /^warn: dc2 can't be reached; \d+ writes wait, more than the replication log holds: it will need a resync/,
   );
   assert(others.every((other) => other.startsWith("warn: dc2 can't be reached; ")));
   const seen = new Set<string>();

@@ -12,8 +12,8 @@ export interface LogSizes {
   readonly log: number;
   /** How many key names are retained for partial resyncs after their entries were dropped. */
   readonly keyNames: number;
-  /** Memory for the times of the keys that another datacenter is missing, bytes. Undefined for no limit. */
-  readonly keyTimes?: number;
+  /** Memory for merging the backlogs for other datacenters, in bytes. Undefined for no limit. */
+  readonly merging?: number;
   /** The size of the entries or key values in one message, in bytes. */
   readonly portion: number;
   /**

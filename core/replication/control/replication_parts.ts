@@ -96,7 +96,7 @@ export interface ReplicationParts extends
   reportsLogs(node: TopologyNode): boolean;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */
   onMayDiffer?(reason: string, cause?: RepairCause): void;
-  readonly awaitsRepair?: () => boolean;
+  readonly pendingRepair?: () => RepairCause | undefined;
   readonly clock: Clock;
   readonly tick: Tick;
   readonly random: Random;

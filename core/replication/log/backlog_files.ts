@@ -4,7 +4,6 @@
  *
  *     LOG.N          head: format, the position before its first entry, the log's base there | entries | entries ...
  *     LOG.N          compacted: a head that also says which files it replaces | positions | entries
- *     LOG.N.times    the times of the keys whose entries are lost (times_files.ts)
  *
  * `N` grows with each file. A start trusts nothing: it uses only the files that continue each other, and whose entries
  * add up to exactly the base that the datastore has stored. So a torn, damaged or stale file only shortens the backlog.
@@ -26,9 +25,7 @@ import type { ArchivedBytes } from "../../system/log_archive.ts";
 import { type BacklogFolder, decoded, encoded, type FramedFile, numberOf, orUndefined } from "./backlog_folder.ts";
 import { OVERRUN_SEGMENTS, RECEIVING_SHARE } from "./backlog_pressure.ts";
 import type { Compacted } from "./compaction.ts";
-import type { KeyTimes } from "./key_times.ts";
-import type { TimesHead } from "../messages/times_parts.ts";
-import { TIMES_SUFFIX, TimesFiles } from "./times_files.ts";
+import { TIMES_SUFFIX } from "./former_times.ts";
 import { VersionVector } from "./version_vector.ts";
 
 const FORMAT = 1;
@@ -87,7 +84,6 @@ export class BacklogFiles {
   readonly #folder: BacklogFolder;
   readonly #log: number;
   #files: EntryFile[] = [];
-  readonly #times: TimesFiles;
   /** The files of an earlier process, oldest first, until they are loaded or deleted. */
   #found: string[];
   #number: number;
@@ -95,7 +91,6 @@ export class BacklogFiles {
   constructor(folder: BacklogFolder, log: number) {
     this.#folder = folder;
     this.#log = log;
-    this.#times = new TimesFiles(folder, (suffix) => this.#newFile(suffix).name);
     this.#found = folder.list().filter((name) => name.startsWith(`${log}.`) && numberOf(name) > 0)
       .sort((a, b) => numberOf(a) - numberOf(b));
     this.#number = this.#found.length === 0 ? 0 : numberOf(this.#found.at(-1)!);
@@ -116,7 +111,7 @@ export class BacklogFiles {
     return this.#folder.unitBytes;
   }
   get isEmpty(): boolean {
-    return this.#files.length + this.#found.length === 0 && this.#times.isEmpty;
+    return this.#files.length + this.#found.length === 0;
   }
   sync(): void {
     this.#folder.sync();
@@ -125,7 +120,7 @@ export class BacklogFiles {
   // ---- Writing
   /** Writes the entries that follow `start`, to a new file if they begin a segment. Returns false if that has failed. */
   append(start: LogPoint, entries: EntryRange, base: LogBase, beginsSegment: boolean): boolean {
-    this.#removeFound();
+    this.removeFound();
     const payloads = [entries.bytes.subarray(entries.start, entries.end)];
     const isNew = beginsSegment || this.#files.length === 0;
     if (isNew) payloads.unshift(encoded(FORMAT, logPoint, start));
@@ -139,7 +134,7 @@ export class BacklogFiles {
     return true;
   }
   #newEntryFile({ after, base }: LogPoint): EntryFile {
-    const [file, number] = [this.#newFile(""), this.#number];
+    const [file, number] = [this.#newFile(), this.#number];
     return { ...file, after, base, first: number, last: number, positions: undefined, end: after, length: 0 };
   }
   /** Replaces the files of a compacted range. `oldest` is where the log begins. Returns undefined if that has failed. */
@@ -150,7 +145,7 @@ export class BacklogFiles {
     assert(old.at(-1)?.end === end, "each archived segment has a file");
     const { base } = after === oldest.after ? oldest : old[0]!;
     const head = { after, base, first: old[0]!.first, last: old.at(-1)!.last, basis };
-    const file = { ...this.#newFile(""), ...head, positions, end, length: bytes.length };
+    const file = { ...this.#newFile(), ...head, positions, end, length: bytes.length };
     const payloads = [encoded(COMPACTED_FORMAT, compactedHead, head), new Uint8Array(positions.buffer), bytes];
     if (!this.#folder.append(file, payloads)) return undefined;
     this.#files.splice(from, old.length, file);
@@ -158,8 +153,8 @@ export class BacklogFiles {
     this.#folder.removeReplaced(old);
     return this.#archived(file, file.length);
   }
-  #newFile(suffix: string): FramedFile {
-    return { name: `${this.#log}.${++this.#number}${suffix}`, size: 0, checksum: 0 };
+  #newFile(): FramedFile {
+    return { name: `${this.#log}.${++this.#number}`, size: 0, checksum: 0 };
   }
   /** Returns the archived form of the segment with `length` bytes that ends at `end`; undefined if it wasn't written. */
   archived(end: number, length: number): ArchivedBytes | undefined {
@@ -179,10 +174,9 @@ export class BacklogFiles {
     return { length, read, delete() {} };
   }
 
-  /** Deletes the files that end at `position` or before. First stores `times`, unless a start can do without that. */
-  release(position: number, times?: KeyTimes): void {
+  /** Deletes the files that end at `position` or before. */
+  release(position: number): void {
     const kept = this.#files.findIndex(({ end }) => end > position);
-    if (times !== undefined && this.#times.end < (this.#files[kept]?.after ?? position)) this.saveTimes(times);
     this.#remove(this.#files.splice(0, kept < 0 ? Infinity : kept));
     if (this.#files.length === 0) this.next = undefined;
   }
@@ -200,24 +194,12 @@ export class BacklogFiles {
       this.#folder.remove(name);
     }
   }
-  #removeFound(): void {
+  /** Deletes the files of an earlier process that weren't loaded. */
+  removeFound(): void {
     for (const name of this.#found.splice(0)) this.#folder.remove(name);
-  }
-  saveTimes(times: KeyTimes): void {
-    this.#times.save(times);
-  }
-  removeTimes(): void {
-    this.#removeFound();
-    this.#times.clear();
   }
 
   // ---- After a restart
-  /** Fills the empty `times` with the latest stored table that `fits` accepts. To be called before `load`. */
-  loadTimes(times: KeyTimes, fits: (head: TimesHead) => boolean): void {
-    const hasTimes = (name: string) => name.endsWith(TIMES_SUFFIX);
-    const unused = this.#times.load(this.#found.filter(hasTimes), times, fits);
-    this.#found = [...this.#found.filter((name) => !hasTimes(name)), ...unused];
-  }
   /** Returns the consecutive segments that end at `point`, and deletes all other files. The log goes on to `end`. */
   load(point: LogPoint, end: number): RestoredSegment[] {
     const chain = this.#chainTo(point, end);

@@ -3,16 +3,19 @@
  * that changed it. A partial resync sends these keys. There can be a million names, and every write updates one. So an
  * update touches only two memory locations: a slot of a hash table, and the key's record, which doesn't move:
  *
- *     record    position (7 bytes; 0 if it was removed) | database (4) | length of the name (4) | name
+ *     record    position (7 bytes; 0 if it was removed) | own position (7) | database (4) | length of the name (4) | name
+ *
+ * The own position is that of this datacenter's last change, for a resync of another datacenter; 0 if there is none.
  *
  * Even so, cache misses take most of the time. Keys are therefore added in batches whose slots are prefetched, so that
  * the misses overlap.
  */
 import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../lib/binary_codec.ts";
-import { copyBytes, decodeLatin1, equalBytes, NO_BYTES } from "../../lib/bytes.ts";
+import { copyBytes, decodeLatin1, encodeLatin1, equalBytes, NO_BYTES } from "../../lib/bytes.ts";
 import { fnv1a } from "../../lib/fnv1a.ts";
 
-const DATABASE = FIXED_BYTES;
+const OWN = FIXED_BYTES;
+const DATABASE = OWN + FIXED_BYTES;
 const LENGTH = DATABASE + 4;
 const NAME = LENGTH + 4;
 
@@ -21,8 +24,8 @@ const TABLE_SIZE_MIN = 128;
 const NAME_BYTES = 16;
 const NONE = -1;
 const BATCH_SIZE = 64;
-/** Integers per key in a batch: database, start, end and hash. */
-const FIELDS = 4;
+/** Integers per key in a batch: database, start, end, hash, and 1 for an own change. */
+const FIELDS = 5;
 /** Number of buckets in the histogram of positions that is used to find the oldest names. */
 const PARTS = 1024;
 const STEP_BYTES = 8192;
@@ -68,7 +71,7 @@ export class DroppedKeys {
    * Records that the key `bytes[start, end)` changed at `position`, which must be the highest so far. The bytes are
    * borrowed until `count` is read.
    */
-  add(database: number, bytes: Uint8Array, start: number, end: number, position: number): void {
+  add(database: number, bytes: Uint8Array, start: number, end: number, position: number, isOwn = false): void {
     if (this.#batchCount === BATCH_SIZE || bytes !== this.#source) this.#addBatch();
     this.#source = bytes;
     this.#last = position;
@@ -79,6 +82,7 @@ export class DroppedKeys {
     batch[index + 1] = start;
     batch[index + 2] = end;
     batch[index + 3] = hashOf(database, bytes, start, end);
+    batch[index + 4] = Number(isOwn);
   }
   #addBatch(): void {
     if (this.#batchCount === 0) return;
@@ -89,7 +93,9 @@ export class DroppedKeys {
     this.#source = NO_BYTES;
     this.#prefetchSlots(length);
     for (let i = 0; i < length; i += FIELDS) {
-      this.#add(batch[i]!, bytes, batch[i + 1]!, batch[i + 2]!, batch[i + 3]!, this.#batchPositions[i / FIELDS]!);
+      const position = this.#batchPositions[i / FIELDS]!;
+      const record = this.#add(batch[i]!, bytes, batch[i + 1]!, batch[i + 2]!, batch[i + 3]!, position);
+      if (batch[i + 4] === 1) writeFixed(position, this.#records, record + OWN);
     }
   }
   #prefetchSlots(length: number): void {
@@ -105,12 +111,21 @@ export class DroppedKeys {
     }
     this.#lastRead = read;
   }
-  #add(database: number, bytes: Uint8Array, start: number, end: number, hash: number, position: number): void {
+  #add(database: number, bytes: Uint8Array, start: number, end: number, hash: number, position: number): number {
     const slot = this.#find(database, bytes, start, end, hash);
     const record = this.#table[slot]!;
     if (record === NONE || isRemoved(this.#records, record)) {
-      this.#append(slot, database, bytes, start, end, hash, position);
-    } else writeFixed(position, this.#records, record);
+      return this.#append(slot, database, bytes, start, end, hash, position);
+    }
+    writeFixed(position, this.#records, record);
+    return record;
+  }
+  /** The own position of a key (in latin-1). */
+  ownPositionOf(database: number, key: string): number {
+    this.#addBatch();
+    const bytes = encodeLatin1(key);
+    const record = this.#table[this.#find(database, bytes, 0, bytes.length, hashOf(database, bytes, 0, bytes.length))]!;
+    return record === NONE ? 0 : readFixed(this.#records, record + OWN);
   }
   /** Returns the key's slot in the table, or the empty slot where it belongs. */
   #find(database: number, bytes: Uint8Array, start: number, end: number, hash: number): number {
@@ -136,7 +151,7 @@ export class DroppedKeys {
     end: number,
     hash: number,
     position: number,
-  ): void {
+  ): number {
     const size = NAME + end - start;
     if (this.#end + size > this.#records.length || 2 * this.#taken >= this.#table.length) {
       this.#compact(size);
@@ -153,6 +168,7 @@ export class DroppedKeys {
     this.#end += size;
     this.#usedBytes += size;
     this.#count++;
+    return record;
   }
 
   /** Removes the `count` least recently changed names, or slightly more. */
@@ -190,6 +206,19 @@ export class DroppedKeys {
     const records = this.#records.slice(0, this.#end);
     for (let record = 0; record < records.length; yield) {
       record = visitNames(records, record, Math.min(records.length, record + STEP_BYTES), after, visit);
+    }
+  }
+
+  /** Yields for each name that is there now: its key if its own position follows `after`, and otherwise undefined. */
+  *ownKeysAfter(after: number): Generator<{ database: number; key: string } | undefined, void> {
+    this.#addBatch();
+    const records = this.#records.slice(0, this.#end);
+    for (let record = 0; record < records.length; record = endOf(records, record)) {
+      if (readFixed(records, record + OWN) <= after) yield undefined;
+      else {
+        const key = decodeLatin1(records, record + NAME, endOf(records, record));
+        yield { database: readLength(records, record + DATABASE), key };
+      }
     }
   }
 

@@ -11,8 +11,7 @@
  * position of each epoch and the newest timestamp.
  *
  * With `BacklogFiles`, the archive survives a restart. Compaction removes entries from it, and leaves *gaps*
- * (compaction.ts). If it overflows nonetheless, its oldest entries are *lost*, and only the times of their keys remain
- * (key_times.ts).
+ * (compaction.ts). If it overflows nonetheless, its oldest entries are *lost*.
  *
  * An entry's *effects* are the deterministic commands that describe what a write did on its original primary. Its
  * *operations* are the commands that this log's replicas apply. They differ if the entry was merged into newer data.
@@ -20,7 +19,7 @@
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
 import type { Effect, KeyName } from "../../effects/effect.ts";
-import { EffectList } from "../../effects/effect_list.ts";
+import { EffectList, isShipped } from "../../effects/effect_list.ts";
 import {
   addEffects,
   addOperations,
@@ -44,8 +43,6 @@ import { type Compacted, Compaction, type CompactionRules } from "./compaction.t
 import { DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
 import { type Archiver, type EntrySegment, EntryStore } from "./entry_store.ts";
-import { KeyTimes } from "./key_times.ts";
-import type { TimesPart } from "../messages/times_parts.ts";
 import type { LogMemory } from "./log_memory.ts";
 import { RequestIndex } from "./request_index.ts";
 import { RequestRanges } from "./request_ranges.ts";
@@ -62,8 +59,6 @@ const READ_AHEAD_BYTES_MAX = 32 * 1024;
 const CACHE_LINE_BYTES = 64;
 /** Entries in one step of `changedKeysInSteps`. */
 const STEP_ENTRIES = 16;
-/** Entries that one call of `maintainBacklog` adds to the times of keys. */
-const TIMED_AT_ONCE = 5_000;
 /** A log that is restored without entries in memory takes those of this many files. */
 const RELOADED_FILES = 2;
 /** This share of the entries in memory is in the files already, so that it is fsynced when the datastore drops it. */
@@ -86,7 +81,6 @@ export class EntryLog {
   /** The last position of a gap that this log has been sent, and of any gap. */
   #receivedGapsEnd = 0;
   #gapsEnd = 0;
-  #times: KeyTimes;
   readonly #memory: LogMemory;
   /** Size of the entries in memory. */
   bytes = 0;
@@ -117,6 +111,7 @@ export class EntryLog {
   readonly #dropped = new DroppedKeys();
   /** The position of the entry that is being dropped. */
   #droppedPosition = 0;
+  #isOwnName = false;
   readonly #operations = new EffectList();
   /** Never read. It stops V8 from optimizing away the prefetching reads. */
   #lastRead = 0;
@@ -138,7 +133,6 @@ export class EntryLog {
     this.#entries = new EntryStore(files?.unitBytes);
     this.#files = files;
     this.#memory = memory;
-    this.#times = new KeyTimes(0, 0, memory.times, files !== undefined);
   }
 
   /** Memory allocated for entries and key names. */
@@ -283,7 +277,6 @@ export class EntryLog {
     const saved = Math.min(end, this.#files?.next?.after ?? 0);
     this.#files?.truncate(end);
     this.#save(saved, base);
-    if (this.#times.end > end) this.#clearTimes(this.oldest, this.oldestBase(base));
     this.#runEpoch = NaN;
     this.#clearRequests();
     this.version.clear();
@@ -299,7 +292,7 @@ export class EntryLog {
     this.#gapsEnd = this.#receivedGapsEnd = 0;
     this.storedAfter = after;
     this.#files?.release(Infinity);
-    this.#beginTimes(after, { version, timestamp });
+    this.#lacksEntries = false;
     this.lastShared = Math.min(this.lastShared, after);
     this.lastReceived = 0;
     this.#runEpoch = NaN;
@@ -339,13 +332,10 @@ export class EntryLog {
   #drop(end: number, base: LogBase, newBase: LogBase): void {
     if (this.sharedWithOthers() >= end) {
       this.#entries.drop(end);
-      return this.#releaseShared(newBase);
+      return this.#releaseShared();
     }
     this.#archiveBase = this.oldestBase(base);
-    const count = end - this.after;
     this.#entries.drop(end);
-    // The entries are still in memory, so this costs less than when they are lost.
-    this.#readTimes(Math.min(end, this.#times.end + 2 * count));
     while ((this.#files ?? this.#memory.archive)?.isFull && this.oldest < end) {
       this.#lose(Math.min(this.#entries.firstEnd, end));
     }
@@ -361,8 +351,6 @@ export class EntryLog {
     const end = this.after + Math.floor(ahead * (this.end - this.after));
     const isSaved = (files ?? archive) !== undefined && this.#save(end, base);
     if (isSaved ? !this.#entries.archive(store) : !this.isUnsaved) this.loseBacklog();
-    // Otherwise the first loss would have to store the times of the whole archive at once.
-    if (isSaved && this.#times.changedCount > TIMED_AT_ONCE) files?.saveTimes(this.#times);
     files?.sync();
   }
 
@@ -403,62 +391,50 @@ export class EntryLog {
   }
   /** Gives up the dropped entries up to `end`, although another datacenter may be missing them. */
   #lose(end: number): void {
-    this.#readTimes(end);
     this.#archiveBase = this.baseAt(end, this.#archiveBase, this.oldest);
     this.#entries.release(end);
-    this.#files?.release(end, this.#times);
+    this.#files?.release(end);
   }
   /** Gives up all dropped entries, for lack of room. */
   loseBacklog(): void {
     this.#lose(this.after);
     this.#lacksEntries = true;
   }
-  /** Forgets all about the dropped entries, which `base` summarizes. */
-  #releaseShared(base: LogBase): void {
+  /** Forgets all about the dropped entries. */
+  #releaseShared(): void {
     this.#entries.release(this.after);
     if (this.isOwn === undefined) return;
     this.#files?.release(this.#savesAll ? this.after : Infinity);
-    this.#clearTimes(this.after, base);
-  }
-  #beginTimes(after: number, { version, timestamp }: LogBase): void {
+    this.#files?.removeFound();
     this.#lacksEntries = false;
-    this.#times.release();
-    this.#times = new KeyTimes(after, timestamp, this.#memory.times, this.#files !== undefined);
-    this.#times.lastId = version.at(-1) ?? this.#times.lastId;
   }
-  #clearTimes(after: number, base: LogBase): void {
-    this.#beginTimes(after, base);
-    this.removeStoredTimes();
-  }
-  protected removeStoredTimes(): void {
-    this.#files?.removeTimes();
+  protected removeOldFiles(): void {
+    this.#files?.removeFound();
   }
   /** True if the log keeps anything for other datacenters, apart from the entries in memory. */
   get hasBacklog(): boolean {
-    return this.oldest < this.after || !this.#times.isEmpty || this.#files?.isEmpty === false;
+    return this.oldest < this.after || this.#lacksEntries || this.#files?.isEmpty === false;
   }
   /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
   protected maintainBacklog(base: LogBase): void {
     if (!this.hasBacklog) return;
-    if (this.sharedWithOthers() >= this.after) this.#releaseShared(base);
-    this.#skipDamaged(base);
+    if (this.sharedWithOthers() >= this.after) this.#releaseShared();
+    this.#skipDamaged();
     if (this.isUnsaved && this.oldest < this.after) this.#archive(base);
-    this.advanceTimes(this.after);
     this.#files?.sync();
   }
-  /** Frees the first segments of the backlog, if they end by `position`. The times of their keys remain. */
+  /** Frees the first segments of the backlog, if they end by `position`. */
   releaseUpTo(position: number): void {
     const last = this.compactable.slice(0, RELEASED_AT_ONCE).findLast(({ end }) => end <= position);
     if (last !== undefined) this.#lose(last.end);
   }
   /** Gives up the archive if one of its files can't be read any more. */
-  #skipDamaged(base: LogBase): void {
+  #skipDamaged(): void {
     if (this.#files === undefined || this.#files.damagedEnd <= this.oldest) return;
     this.#files.damagedEnd = 0;
     this.#lacksEntries = true;
-    if (this.#times.end < this.after) this.#times.skipTo(this.after, base.timestamp);
     this.#entries.release(this.after);
-    this.#files.release(this.after, this.#times);
+    this.#files.release(this.after);
   }
   /** Writes the entries up to `end` to the files. Returns false if that has failed, which may lose the archive. */
   #save(end: number, base: LogBase): boolean {
@@ -506,10 +482,6 @@ export class EntryLog {
       if (files.isCompactedAfter(point.after, end)) [point, entries] = [end, []];
     }
     this.clear(point.after, point.base);
-    const version = new VersionVector(point.base.version);
-    for (const bytes of files === undefined ? [] : entries) version.addEntry(epochOf(bytes, 0), positionOf(bytes, 0));
-    this.#beginTimes(0, { version: [], timestamp: 0 });
-    files?.loadTimes(this.#times, ({ end, lastId }) => end <= point.after + entries.length && version.has(lastId));
     const segments = files?.load(point, point.after + entries.length) ?? [];
     this.#gapsEnd = segments.findLast(({ hasGaps }) => hasGaps)?.end ?? 0;
     this.#savesAll = !storesEntries && segments.length > 0;
@@ -528,17 +500,13 @@ export class EntryLog {
       for (const offset of offsets) add(bytes.subarray(offset, endOfEntry(bytes, offset)));
     }
     entries.forEach(add);
-    if (this.#times.end < this.oldest) this.#times.skipTo(this.oldest, this.#archiveBase.timestamp);
     if (reloaded.length > 0) files!.truncate(after + 1);
     if (this.#savesAll) this.#save(this.end, base);
     return base;
   }
-  /** Adds a part of the primary's times, which reach back further. This log has all entries that they describe. */
-  mergeTimes({ records, head }: TimesPart): void {
+  /** To be called when the primary couldn't send entries of its backlog. */
+  noteMissingBacklog(): void {
     this.#lacksEntries = true;
-    this.#times.merge(records, this.end);
-    if (head !== undefined) this.#times.extend(head);
-    this.#files?.saveTimes(this.#times);
   }
   /** Frees the archive, unless it is meant to survive the process. To be called when the log isn't used any more. */
   close(): void {
@@ -547,35 +515,6 @@ export class EntryLog {
   /** The size of the entries that follow `position`, as far as the log has them. */
   backlogBytes(position: number): number {
     return this.#entries.lengthBetween(Math.max(position, this.oldest), this.end);
-  }
-
-  /** The times of the keys. They cover all lost entries, and may lag behind the archived ones. */
-  get times(): KeyTimes {
-    return this.#times;
-  }
-  /** Continues the times by one step toward the position `end`. Returns false once they have reached it. */
-  advanceTimes(end: number): boolean {
-    if (this.isOwn !== undefined && this.#times.end < end) {
-      this.#readTimes(Math.min(end, this.forward(this.#times.end, TIMED_AT_ONCE)));
-    }
-    return this.isOwn !== undefined && this.#times.end < end;
-  }
-  #readTimes(end: number): void {
-    this.addTimes(this.#times, end);
-  }
-  /** Continues `times` up to the position `end`. */
-  addTimes(times: KeyTimes, end: number): void {
-    const { isOwn } = this;
-    if (isOwn === undefined) return;
-    this.#forEach(times.end, end, (bytes, offset, at) => times.add(bytes, offset, isOwn(epochOf(bytes, offset)), at));
-    times.end = Math.max(times.end, end);
-  }
-  /** Continues `copies` with the values that resyncs have brought, in the entries that `times` doesn't cover yet. */
-  addCopies(copies: KeyTimes): void {
-    this.#forEach(Math.max(copies.end, this.#times.end), this.end, (bytes, offset) => {
-      if (hasFlag(bytes, offset, EntryFlags.Operations)) copies.addCopies(bytes, offset);
-    });
-    copies.end = this.end;
   }
 
   /** Advances `base`, the summary of the entries up to `after`, to `end`. Calls `visit` for each entry in between. */
@@ -637,14 +576,31 @@ export class EntryLog {
   // ---- Keys
   #addNames(bytes: Uint8Array, offset: number, position: number): void {
     this.#droppedPosition = position;
-    const operations = this.#operationsAt(bytes, offset);
-    while (operations.next()) {
-      if (operations.hasKeys) operations.forEachKey(this.#addName);
+    const isOwn = this.isOwn?.(epochOf(bytes, offset)) === true;
+    const hasOperations = hasFlag(bytes, offset, EntryFlags.Operations);
+    const list = this.#operationsAt(bytes, offset);
+    while (list.next()) {
+      this.#isOwnName = isOwn && !hasOperations && isShipped(list);
+      if (list.hasKeys) list.forEachKey(this.#addName);
       else this.#dropped.clear(position);
     }
+    if (!isOwn || !hasOperations) return;
+    list.borrow(bytes);
+    addEffects(bytes, offset, list);
+    this.#isOwnName = true;
+    for (list.rewind(); list.next();) if (isShipped(list)) list.forEachKey(this.#addName);
   }
   readonly #addName = (database: number, bytes: Uint8Array, start: number, end: number): void =>
-    this.#dropped.add(database, bytes, start, end, this.#droppedPosition);
+    this.#dropped.add(database, bytes, start, end, this.#droppedPosition, this.#isOwnName);
+  /** The position of the last dropped entry with which this datacenter has changed the key; 0 if none is known. */
+  lastOwnDropOf(name: string): number {
+    const { database, key } = toKeyName(name);
+    return this.#dropped.ownPositionOf(database, key);
+  }
+  /** Yields the keys for which that follows `position`, and undefined for each of the others. */
+  ownDropsAfter(position: number): Iterable<string | undefined> {
+    return this.#dropped.ownKeysAfter(position).map((name) => name && nameOf(name.database, name.key));
+  }
   /** Forgets the names of the keys that changed longest ago. */
   dropNames(count: number): void {
     this.#memory.names -= this.#dropped.count;

@@ -6,7 +6,6 @@ import type { Effect } from "../../effects/effect.ts";
 import { ENTRY_HEAD_BYTES } from "../../effects/entry_codec.ts";
 import type { LogArchive } from "../../system/log_archive.ts";
 import type { Entry } from "../../effects/log_entry.ts";
-import type { TableMemory } from "./name_table.ts";
 
 /** The part of `StoredLog` that trimming needs. */
 interface TrimmedLog {
@@ -31,17 +30,7 @@ export class LogMemory {
   /** Number of key names that are remembered from dropped entries. */
   names = 0;
 
-  /** For the times of the keys in backlogs (key_times.ts). */
-  readonly times: TableMemory;
-
-  constructor(
-    readonly maxBytes: number,
-    readonly maxNames: number,
-    readonly archive?: LogArchive,
-    timesBytes = Infinity,
-  ) {
-    this.times = { bytes: 0, maxBytes: timesBytes };
-  }
+  constructor(readonly maxBytes: number, readonly maxNames: number, readonly archive?: LogArchive) {}
 
   get isFull(): boolean {
     return this.bytes > this.maxBytes || this.names > this.maxNames;

@@ -15,9 +15,6 @@ import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
 import { VersionVector } from "./version_vector.ts";
 
-/** The first element of an effect that requests a snapshot (replica/datacenters/ranks.ts). */
-export const SNAPSHOT_REQUEST = "?";
-
 export interface Change {
   readonly timestamp: number;
   readonly epoch: number;
@@ -129,9 +126,6 @@ export function changesOf({ effects }: Entry): readonly Effect[] {
   if (effects.some(isSnapshot)) return [];
   // Keep an `Exact` effect whose command is empty: it marks a key that was changed by a write whose entry was lost.
   return withoutExpired(effects).filter(({ kind, bytes }) => kind !== EffectKind.Exact || bytes.length === 0);
-}
-export function snapshotsOf({ effects }: Entry): readonly Effect[] {
-  return effects.filter((effect) => isSnapshot(effect) && effect.elements[0] !== SNAPSHOT_REQUEST);
 }
 /** The effects of an entry that are replicated to other datacenters. */
 export function effectsForOthers(effects: readonly Effect[]): readonly Effect[] {

@@ -3,12 +3,12 @@
  * never blocks the node to grow: records are appended to pages and don't move, and the index has many parts that double
  * one by one. Records can't be removed.
  *
- *     record    mark (1 byte) | fields (7 each) | database (4) | length of the name (4) | name
+ *     record    fields (7 bytes each) | database (4) | length of the name (4) | name
  *
  * A record is addressed by its page and offset, as one integer.
  */
-import { BinaryError, FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../lib/binary_codec.ts";
-import { type ByteWriter, copyBytes, decodeLatin1, equalBytes } from "../../lib/bytes.ts";
+import { FIXED_BYTES, readFixed, readLength, writeFixed, writeLength } from "../../lib/binary_codec.ts";
+import { copyBytes, decodeLatin1, equalBytes } from "../../lib/bytes.ts";
 import { fnv1a } from "../../lib/fnv1a.ts";
 
 export const NO_RECORD = -1;
@@ -24,17 +24,10 @@ const FIRST_SLOTS = 4;
 /** The average size of a record's share of the index. */
 const INDEX_BYTES = 16;
 
-/** The memory that several tables share. */
-export interface TableMemory {
-  bytes: number;
-  readonly maxBytes: number;
-}
-
 export class NameTable {
   size = 0;
   /** The memory of the records and the index. */
   bytes = 0;
-  readonly #memory: TableMemory;
   /** The offset of the name in a record. */
   readonly #name: number;
   readonly #pages: Uint8Array[] = [];
@@ -46,18 +39,12 @@ export class NameTable {
   #key = new Uint8Array(64);
   #keyLength = 0;
 
-  constructor(fieldCount: number, memory: TableMemory = { bytes: 0, maxBytes: Infinity }) {
-    this.#name = 1 + fieldCount * FIXED_BYTES + 8;
-    this.#memory = memory;
-  }
-  /** Returns its memory to the budget. No records may be added afterwards. */
-  release(): void {
-    this.#memory.bytes -= this.bytes;
-    this.bytes = 0;
+  constructor(fieldCount: number) {
+    this.#name = fieldCount * FIXED_BYTES + 8;
   }
 
   // ---- Lookups
-  /** Returns the key's record. With `adds`, a missing one is added with all fields 0, unless the memory is full. */
+  /** Returns the key's record. With `adds`, a missing one is added with all fields 0, unless the table is full. */
   find(database: number, bytes: Uint8Array, start: number, end: number, adds: boolean): number {
     const mixed = fnv1a(bytes, start, end, database);
     const hash = Math.imul(mixed ^ (mixed >>> 15), 0x2c1b3c6d) >>> 0;
@@ -98,7 +85,6 @@ export class NameTable {
   }
   #append(database: number, bytes: Uint8Array, start: number, end: number): number {
     const size = this.#name + end - start;
-    if (this.#memory.bytes + size > this.#memory.maxBytes) return NO_RECORD;
     let index = this.#pages.length - 1;
     if (index < 0 || this.#lengths[index]! + size > this.#pages[index]!.length) {
       if (++index === PAGES_MAX) return NO_RECORD;
@@ -114,7 +100,6 @@ export class NameTable {
     this.#lengths[index] = offset + size;
     this.size++;
     this.bytes += size + INDEX_BYTES;
-    this.#memory.bytes += size + INDEX_BYTES;
     return index * PAGE_BYTES + offset;
   }
 
@@ -128,18 +113,11 @@ export class NameTable {
     return name + readLength(this.#pageOf(record), name - 4);
   }
   get(record: number, field: number): number {
-    return readFixed(this.#pageOf(record), offsetOf(record) + 1 + field * FIXED_BYTES);
+    return readFixed(this.#pageOf(record), offsetOf(record) + field * FIXED_BYTES);
   }
   /** `value` is an integer from 0 to 2 ** 53 - 1. */
   set(record: number, field: number, value: number): void {
-    writeFixed(value, this.#pageOf(record), offsetOf(record) + 1 + field * FIXED_BYTES);
-  }
-  /** Sets the record's mark. Returns false if it had that value already. */
-  mark(record: number, isMarked: boolean): boolean {
-    const page = this.#pageOf(record);
-    if ((page[offsetOf(record)] === 1) === isMarked) return false;
-    page[offsetOf(record)] = isMarked ? 1 : 0;
-    return true;
+    writeFixed(value, this.#pageOf(record), offsetOf(record) + field * FIXED_BYTES);
   }
   /** The key, as `database:key`. */
   nameOf(record: number): string {
@@ -154,22 +132,6 @@ export class NameTable {
     const end = this.#endOf(record);
     if (end < this.#lengths[index]!) return index * PAGE_BYTES + end;
     return index + 1 < this.#pages.length ? (index + 1) * PAGE_BYTES : NO_RECORD;
-  }
-
-  // ---- Files and messages
-  /** Writes a record without its mark. */
-  write(record: number, out: ByteWriter): void {
-    out.copy(this.#pageOf(record), offsetOf(record) + 1, this.#endOf(record));
-  }
-  /** Visits the written records in `bytes`. `record` is the one here, as `find` returns it. Throws `BinaryError`. */
-  read(bytes: Uint8Array, adds: () => boolean, visit: (record: number, fields: number) => void): void {
-    for (let offset = 0; offset < bytes.length;) {
-      const name = offset + this.#name - 1;
-      const end = name + readLength(bytes, name - 4);
-      if (end > bytes.length) throw new BinaryError("a key's record is cut off");
-      visit(this.find(readLength(bytes, name - 8), bytes, name, end, adds()), offset);
-      offset = end;
-    }
   }
 }
 

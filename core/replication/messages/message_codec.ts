@@ -62,10 +62,8 @@ import {
   type Progress,
   type ReplicaSetProgress,
   type Speed,
-  type ValueTime,
 } from "./messages.ts";
 import { dependencies, packet } from "./packets.ts";
-import { flush, timesPart } from "./times_parts.ts";
 import { type CutMessage, CuttingWriter, type ValueBytes } from "./value_cuts.ts";
 import { type ValueMessage, valueMessage } from "./value_messages.ts";
 
@@ -246,6 +244,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     end: required(integer),
     dataBytes: added(integer),
     shared: added(integer),
+    omitsBacklog: added(flag),
   },
   copy: {
     number: integer,
@@ -255,7 +254,6 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     isLast: flag,
     round: integer,
     parts: added(list(struct<ValuePart>({ name: keyName, bytes: byteString, isLast: flag }))),
-    times: added(timesPart),
   },
   pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag },
   pulled: { epoch: integer, number: integer, entries: list(entry) },
@@ -272,18 +270,16 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     hasAllKeys: flag,
     timestamp: required(integer),
     claims: required(list(integer)),
-    times: added(
-      list(
-        struct<ValueTime>({
-          timestamp: integer,
-          epoch: integer,
-          position: integer,
-          bound: integer,
-          changedAt: integer,
-        }),
-      ),
-    ),
-    flushes: added(list(flush)),
+    // It follows two optional fields of 0.7, which are skipped with it if they are present.
+    needsSweep: {
+      write(value, out) {
+        for (const field of [undefined, undefined, value]) added(flag).write(field, out);
+      },
+      read(input) {
+        const isAbsent = () => input.offset < input.end && !flag.read(input);
+        return isAbsent() && isAbsent() ? added(flag).read(input) : undefined;
+      },
+    },
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },

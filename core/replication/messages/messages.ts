@@ -17,7 +17,6 @@ import type { Fault } from "../../reports/health.ts";
 import type { ReplicaLag } from "../../frontend/node_view.ts";
 import type { Abridged } from "../cluster/abridged.ts";
 import type { Announcement } from "../cluster/announcement.ts";
-import type { Flush, TimesPart } from "./times_parts.ts";
 import type { Dependency, Packet } from "./packets.ts";
 
 /** What a replica reports about its log in an election. */
@@ -218,17 +217,6 @@ export interface Gap {
   readonly offset: number;
   readonly number: number;
   readonly length: number;
-}
-
-/**
- * The overwrite or deletion on which a value is based (replica/datacenters/resync_times.ts). All 0 if none is known.
- */
-export interface ValueTime extends EntryId {
-  readonly timestamp: number;
-  /** Unless 0, the log has forgotten entries that may have overwritten the key until this timestamp. */
-  readonly bound: number;
-  /** The timestamp of the key's newest known change of any kind. */
-  readonly changedAt: number;
 }
 
 /** Messages about one shard. Statuses, requests and replies involve all nodes; the other messages only replicas. */
@@ -458,6 +446,8 @@ export type Message =
     readonly dataBytes: number | undefined;
     /** As in `shared`. Undefined with one datacenter. */
     readonly shared?: number | undefined;
+    /** True if `base` includes entries that another datacenter may be missing, and that the primary has. */
+    readonly omitsBacklog?: boolean | undefined;
   }
   /** The next batch of values in a resync. These messages are interleaved with `append`s. */
   | {
@@ -471,8 +461,6 @@ export type Message =
     readonly round: number;
     /** Parts of large values, which are applied before `copies`. */
     readonly parts?: readonly ValuePart[] | undefined;
-    /** The times of the keys whose entries the replica isn't sent, although another datacenter is missing them. */
-    readonly times?: TimesPart | undefined;
   }
   /** From a primary to a follower: the other datacenters no longer need the entries up to `position`. */
   | {
@@ -538,12 +526,10 @@ export type Message =
     readonly hasAllKeys: boolean;
     /** A timestamp later than every change that the values include. */
     readonly timestamp: number;
-    /** For each value, the sender's `Claim`, which decides whose value wins. */
+    /** For each value, how sure the sender is of that (`Change` in copy_rules.ts). */
     readonly claims: readonly number[];
-    /** For each value, its time. Undefined from a held cluster of 0.7. */
-    readonly times?: readonly ValueTime[] | undefined;
-    /** The flushes in `version` that the receiver was missing. Undefined from a held cluster of 0.7. */
-    readonly flushes?: readonly Flush[] | undefined;
+    /** True if all keys were sent, so that the others are deleted. Undefined from 0.7, which may leave out a flush. */
+    readonly needsSweep?: boolean | undefined;
   }
   | {
     readonly type: "pulled";

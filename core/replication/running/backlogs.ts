@@ -47,7 +47,7 @@ export class Backlogs {
     const { node, folder, archive } = this.#parts;
     // An archive takes nothing once it is full, not even the result of a compaction.
     const bytes = folder?.configuredBytes ?? (archive?.maxBytes ?? Infinity) / 2;
-    const count = (node.sizes.keyTimes ?? Infinity) / MERGED_ENTRY_BYTES;
+    const count = (node.sizes.merging ?? Infinity) / MERGED_ENTRY_BYTES;
     return { bytes, count, diskBytes: folder?.diskBytes ?? Infinity, segmentBytes };
   }
   /** The limit for the backlogs of all logs, for entries like those that they have. Infinity if it is unknown. */

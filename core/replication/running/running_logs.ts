@@ -63,7 +63,7 @@ export class RunningLogs implements Flushable {
     this.heartbeats = new Heartbeats(options, node, table, this);
     this.input = new PeerInput(node, table, this.heartbeats, this);
     this.ending = new EndingLogs(node, table, this);
-    this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive, sizes.keyTimes);
+    this.#memory = new LogMemory(sizes.log, sizes.keyNames, options.archive);
     const folder = this.backlogFolder = options.backlog && new BacklogFolder(options.backlog);
     const mayCompact = () => options.mayCompact?.() !== false;
     this.backlogs = new Backlogs({

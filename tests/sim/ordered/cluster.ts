@@ -107,13 +107,12 @@ export class Cluster {
     const logStorage: LogStorage = storage === "file" ? "log" : hasJournal ? "journal" : "none";
     const { hasExpiry, hasArchive } = settings;
     const options = { network, id, nodes, replicaSets, datastore, logStorage, sizes, hasArchive, tickMs, hasExpiry };
-    const { hasReadLeases = false, copiesWithoutTimes = false } = settings;
+    const { hasReadLeases = false } = settings;
     const clock = { rate: hasReadLeases ? 1 + this.#driftOf(id) : 1 };
     network.start(id, () => {
       const node = new SimNode({
         ...options,
         hasReadLeases,
-        copiesWithoutTimes,
         clock,
         syncMs: () => this.#syncMs(id),
       });

@@ -65,7 +65,6 @@ export interface NodeOptions {
   /** The datastore deletes expired keys by itself. */
   readonly hasExpiry: boolean;
   readonly hasReadLeases: boolean;
-  readonly copiesWithoutTimes: boolean;
   readonly clock: ClockOptions;
   /** The time of the next fsync. */
   syncMs(): number;
@@ -96,9 +95,6 @@ export class SimNode implements Process<Packet> {
       random: network.random,
       links: {
         send: (to, replicaSet, sent) => {
-          if (sent.type === "copied" && options.copiesWithoutTimes) {
-            sent = { ...sent, times: undefined, flushes: undefined };
-          }
           const { message, byteCount } = transferred(sent);
           network.send(id, to, { replicaSet, message }, byteCount, isBulk(sent));
         },

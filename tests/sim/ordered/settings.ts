@@ -59,8 +59,6 @@ export interface Settings {
   readonly hasMovingPrimaries?: boolean;
   /** Primaries answer reads under a lease. Clients read often, clocks drift, and nodes pause at any step. */
   readonly hasReadLeases?: boolean;
-  /** Values that are copied to another datacenter have no times, as those from a held cluster of 0.7. */
-  readonly copiesWithoutTimes?: boolean;
   /** All messages on a link take the same time. */
   readonly hasFixedDelays?: boolean;
   /** The least time that a message takes within a datacenter. Default: 0.1. */

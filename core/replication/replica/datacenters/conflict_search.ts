@@ -99,7 +99,7 @@ export class ConflictSearch {
       for (const name of names[i]!) {
         // Unlike a snapshot, a resync's value takes these changes whatever their timestamps are (copied_keys.ts).
         const isDoubtful = kind === EffectKind.Overwrite && names[i + 1]?.includes(name);
-        if (isDoubtful && !this.#settled.has(name)) this.#findings.add(name, Rank.Unknown);
+        if (isDoubtful && !this.#settled.has(name)) this.#findings.add(name, Rank.Replayed);
         this.#settle(name, entry);
       }
     }
@@ -153,7 +153,7 @@ export class ConflictSearch {
       (later.isMixed || later.epoch < id.epoch || datacenterOf(later.epoch) !== datacenter);
     const hasOrdered = needsOrder || (later !== undefined && (later.hasOrdered || later.sum !== sum));
     const oldest = Math.min(timestamp, later?.oldest ?? Infinity);
-    const ownRank = isReport ? Rank.Unknown : isAtFront ? Rank.Recovered : oldest < timestamp ? oldest : Rank.Trusted;
+    const ownRank = isAtFront ? Rank.Unknown : oldest < timestamp ? oldest : Rank.Trusted;
     const rank = Math.min(ownRank, later?.rank ?? Rank.Trusted);
     if (isMixed && hasOrdered) findings.add(name, rank);
     this.#found.set(name, { epoch: id.epoch, isMixed, hasOrdered, sum, timestamp, oldest, isReport, rank });

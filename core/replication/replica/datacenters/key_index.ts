@@ -58,6 +58,8 @@ export interface KeyIndexParts extends Pick<KeyNames, "deleteCommand">, Pick<Log
   /** Called when a key has expired here, but may still exist in `datacenter`. */
   onExpiredEarly(name: string, datacenter: number): void;
   onConflict(name: string, rank: number): void;
+  /** True if entries that the log has dropped may be newer than some that are to come, and an index this large may stay. */
+  needsDropped?(bytes: number): boolean;
 }
 
 export class KeyIndex {
@@ -122,7 +124,12 @@ export class KeyIndex {
   onRemoved(count: number): void {
     const log = this.#log;
     this.#removedCount += count;
-    if (this.#removedCount > 0 && log.forward(log.oldest, this.#removedCount) === log.end) this.reset();
+    if (this.#removedCount > 0 && log.forward(log.oldest, this.#removedCount) === log.end && this.#mayReset) {
+      this.reset();
+    }
+  }
+  get #mayReset(): boolean {
+    return this.#parts.needsDropped?.(this.#keys.bytes) !== true;
   }
 
   /** The result is valid until more entries are indexed. */
@@ -308,7 +315,7 @@ export class KeyIndex {
         const isCreated = deletion !== undefined &&
           !equalBytes(deletion.bytes, deletion.start, deletion.end, effects.bytes, effects.start, effects.end);
         if (isCreated || changes.expiresAt > wallTimeOf(time.timestamp)) {
-          if (isLost) this.#parts.onConflict(name, Rank.Recovered);
+          if (isLost) this.#parts.onConflict(name, Rank.Unknown);
           else this.#parts.onExpiredEarly(name, datacenterOf(changes.written.epoch));
         }
       }
@@ -338,8 +345,8 @@ export class KeyIndex {
   }
   /** Takes a step toward covering a long backlog, which merging will need whole. Returns false if none is due. */
   catchUp(): boolean {
-    const { oldest, after, end, archiveBase } = this.#log;
-    if (oldest < after && end - oldest > STEP_ENTRIES && (this.#after > oldest || this.#end < oldest)) {
+    const { oldest, after, archiveBase } = this.#log;
+    if (oldest < after && (this.#after > oldest || this.#end < oldest)) {
       this.#begin(oldest);
       this.#since = archiveBase.timestamp + 1;
     } else if (!this.isBehind) return false;
@@ -367,7 +374,7 @@ export class KeyIndex {
   /** Indexes all entries that may be newer than `timestamp`, and those after `position`. */
   include(timestamp: number, position: number, mayReset = true): void {
     const log = this.#log;
-    if (mayReset && this.#isOversized) this.reset();
+    if (mayReset && this.#isOversized && this.#mayReset) this.reset();
     this.advance();
     let after = this.#after;
     while ((this.#since > timestamp || after > position) && after > log.oldest) {

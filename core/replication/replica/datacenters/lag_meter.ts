@@ -51,7 +51,7 @@ export class LagMeter {
   }
   /** The writes that a datacenter is missing. Until it has acknowledged any, all entries younger than `cutMs` count. */
   backlogOf(datacenter: number, cutMs: number): Omit<DatacenterBacklog, "streams"> {
-    const { log, log: { times }, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
+    const { log, replicaSet: { datacenter: own }, node: { timestamps } } = this.#replica;
     const receipt = this.#receipts.receiptOf(datacenter);
     const counters = this.#advance(datacenter, receipt === undefined ? this.#endBefore(cutMs) : 0);
     const amounts = counters.map((counter) => counter.count());
@@ -61,15 +61,11 @@ export class LagMeter {
     const hasLost = receipt === undefined
       ? log.oldest > 0 && timestamps.ageOf(log.archiveBase.timestamp) < cutMs
       : log.archiveBase.version.some(isLacked);
-    const hasForgotten = receipt === undefined
-      ? times.namesAfter > 0 && timestamps.ageOf(Math.max(times.forgottenAt, times.skippedAt)) < cutMs
-      : position < times.namesAfter;
     return {
       writes,
       ms: writes === 0 ? 0 : this.#ageAt(position),
       bytes: amounts.reduce((sum, { bytes }) => sum + bytes, 0),
       exceedsLog: writes > 0 && hasLost,
-      lacksTimes: writes > 0 && hasLost && hasForgotten,
     };
   }
 

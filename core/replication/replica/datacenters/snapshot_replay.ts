@@ -26,8 +26,6 @@ interface Codec extends Pick<LogProtocol, "lateForm" | "parts"> {
   holdsSince(time: Time): boolean;
   /** Called if the result lacks a change that the sender may have kept. */
   onLeftOut(): void;
-  /** The key's last overwrite whose entry this log has dropped, or has never received because of a resync. */
-  readonly overwritten: Time;
 }
 
 /** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
@@ -53,7 +51,6 @@ export function changesAfter(
   const others = entriesAt(positions.filter(isOther))?.sort(byTime);
   if (others === undefined || others.length === 0) return others && [];
   const first = timeOf(others[0]!);
-  if (isNewer(codec.overwritten, first)) return undefined;
   if (!isNewer(first, changes.conditioned) && !codec.holdsSince(first)) return undefined;
 
   // The sender merges the other changes with those in its value that are newer.

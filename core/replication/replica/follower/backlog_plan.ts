@@ -7,7 +7,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import type { Message } from "../../messages/messages.ts";
 
 export interface BacklogPlan {
-  /** The primary has the entries after this position, or their times, and another datacenter may be missing them. */
+  /** The primary has the entries after this position, and another datacenter may be missing them. */
   readonly lacked: number;
   /** A log that is replaced begins here at the latest. It is `oldest`, or a position in memory. */
   readonly after: number;
@@ -19,15 +19,15 @@ export interface BacklogPlan {
 export function planBacklog(log: StoredLog, join: Message & { type: "join" }, bytesMax: number): BacklogPlan {
   const { shared, needsAllKeys, needsEarlier, partial, backlog } = join;
   const known = Math.max(log.sharedWithOthers(), log.lastShared);
-  const lacked = Math.max(known, Math.min(log.oldest, log.times.after));
+  const lacked = Math.max(known, log.oldest);
   const inMemory = Math.max(lacked, log.startOf(log.end, bytesMax / 2));
   if (lacked >= log.after) return { lacked, after: inMemory, isContinued: undefined };
   const fits = log.backlogBytes(log.oldest) <= bytesMax;
   // A primary that has restarted can't tell whether the beginning of another backlog is a gap.
-  // One that has only the times of the keys mustn't replace a replica's entries with them.
+  // One that has lost a part of its own mustn't replace a replica's.
   const hasGap = backlog === undefined
     ? needsEarlier
-    : fits && (backlog.isEmpty || !log.lacksBacklog) && backlog.gapEnd > Math.max(lacked, log.times.after) &&
+    : fits && (backlog.isEmpty || !log.lacksBacklog) && backlog.gapEnd > lacked &&
       (known > 0 || backlog.isEmpty);
   const canContinue = shared >= log.oldest && (!needsAllKeys || partial !== undefined);
   return { lacked, after: fits ? log.oldest : inMemory, isContinued: canContinue && !hasGap };

@@ -62,7 +62,7 @@ export function reportFence(
   const [hasLocks, hasConflicts] = [Iterator.from(locked).some(isMoving), datacenters.mayChange(isMoving)];
   const out = new ByteWriter();
   // The receiver of a compacted backlog asks for the repair, if that has lost changes.
-  const needsRepair = node.awaitsRepair || log.intactAfter > log.oldest;
+  const needsRepair = node.pendingRepair === "gaps" || log.intactAfter > log.oldest;
   const [own, merged] = [ids.filter(isOwn), ids.filter((id) => !isOwn(id))];
   reportCodec.write({ own, merged, hasLocks, hasConflicts, needsRepair }, out);
   return out.bytes.subarray(0, out.length);

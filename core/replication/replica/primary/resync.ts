@@ -10,17 +10,12 @@
  * An entry that is applied to a key before the key has been copied may leave a wrong value. So the keys that changed
  * during a scan are copied again. Then the keys that an entry derived from possibly wrong keys are copied, until none
  * are left. Large collections are sent in parts (large_copies.ts).
- *
- * The times of keys for other datacenters (log/key_times.ts) come first, if the follower needs them.
  */
 import type { Effect, KeyName } from "../../../effects/effect.ts";
 import type { KeyPage, LargeValues } from "../../../effects/replica_datastore.ts";
 import { assert } from "../../../lib/assert.ts";
-import { ByteWriter } from "../../../lib/bytes.ts";
 import type { CopyRate } from "../../../frontend/node_view.ts";
 import { isDerived, nameOf } from "../../log/entry_log.ts";
-import type { TimesPart } from "../../messages/times_parts.ts";
-import type { StoredLog } from "../../log/stored_log.ts";
 import { KeyWalk } from "../base/key_walk.ts";
 import { LargeCopies } from "./large_copies.ts";
 import type { SharedReplica } from "../base/shared.ts";
@@ -42,8 +37,6 @@ export interface ResyncPlan {
   readonly names: ReadonlySet<string>;
   /** Keys that changed after this position may be wrong. */
   readonly since: number;
-  /** The follower needs the times of the keys up to this position, at which its log begins. */
-  readonly timesUpTo?: number | undefined;
 }
 
 /** The part of `Followers` that a resync needs. */
@@ -77,8 +70,6 @@ export class Resync {
    * event loop, so that it doesn't block clients.
    */
   #search: Iterator<void, Set<string> | undefined> | undefined;
-  /** The remaining parts of the times. */
-  #times: Iterator<TimesPart | undefined, void> | undefined;
   /** The unacknowledged batches. The initial element makes the resync wait for the follower's first acknowledgement. */
   #unanswered = [{ round: 0, bytes: Infinity }];
   /** True while the datastore is reading keys, or the rate limit delays the next batch. */
@@ -96,7 +87,7 @@ export class Resync {
     followers: CopyFollowers,
     peer: number,
     number: number,
-    { scan, names, since, timesUpTo }: ResyncPlan,
+    { scan, names, since }: ResyncPlan,
     largeValues?: LargeValues,
   ) {
     this.#large = largeValues && new LargeCopies(largeValues);
@@ -110,7 +101,6 @@ export class Resync {
     if (scan === undefined) this.#walk.add(names);
     this.#later = scan === undefined ? new Set() : names;
     this.#since = since;
-    if (timesUpTo !== undefined) this.#times = partsOfTimes(replica.log, timesUpTo, replica.node.sizes.portion / 2);
     this.#marks = [{ at: replica.node.now, keys: 0, bytes: 0 }];
   }
 
@@ -161,7 +151,6 @@ export class Resync {
     return this.#walk.isScanning && this.#unanswered.length < PARTS_MAX && bytes < this.#replica.node.sizes.portion / 2;
   }
   #copyNext(): void {
-    if (this.#times !== undefined) return this.#sendTimes();
     if (this.#search !== undefined) return this.#continueSearch();
     if (this.#large?.isBusy) return void (this.#sendEntries() && this.#send([], false));
     if (this.#scan !== "names" && this.#walk.isDone) return this.#copied([]);
@@ -171,18 +160,6 @@ export class Resync {
     const page = node.keys.scan(replicaSet.id, this.#cursor, NAMES_MAX);
     if (page instanceof Promise) page.then((page) => this.#offer(page));
     else this.#offer(page);
-  }
-
-  #sendTimes(): void {
-    if (!this.#sendEntries()) return;
-    const { done, value: times } = this.#times!.next();
-    if (done) this.#times = undefined;
-    if (times === undefined) return this.#continueAfter(0);
-    const { log, round, node } = this.#replica;
-    this.#unanswered.push({ round, bytes: Infinity });
-    const batch = { number: this.#number, epoch: log.epoch.epoch, after: log.end, copies: [], isLast: false, round };
-    this.#replica.send(this.#peer, { type: "copy", ...batch, times });
-    this.#continueAfter(node.resyncThrottle.delayAfter(times.records.length, node.now));
   }
 
   // ---- Missing keys
@@ -276,18 +253,5 @@ export class Resync {
       this.#isBusy = false;
       this.continue();
     });
-  }
-}
-
-/** Yields undefined while the log's times are being continued up to `end`, and then their parts. */
-function* partsOfTimes(log: StoredLog, end: number, bytesMax: number): Generator<TimesPart | undefined, void> {
-  while (log.advanceTimes(end)) yield undefined;
-  const { times, times: { head } } = log;
-  const read = times.reader();
-  // The log begins another table when the other datacenters no longer need this one.
-  for (let hasMore = true; hasMore && log.times === times;) {
-    const out = new ByteWriter();
-    hasMore = read(out, bytesMax);
-    yield { records: out.bytes.subarray(0, out.length), head: hasMore ? undefined : head };
   }
 }

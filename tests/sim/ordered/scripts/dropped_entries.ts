@@ -49,7 +49,7 @@ export const droppedEntries = {
     },
   },
   "copy-has-increments-around-a-deletion": {
-    settings: { datacenters: 2, racks: 1, copiesWithoutTimes: true },
+    settings: { datacenters: 2, racks: 1 },
     play(s) {
       s.write("A", Quorum, incr);
       s.cut("A", "X");
@@ -85,7 +85,7 @@ export const droppedEntries = {
     },
   },
   "two-values-are-larger-than-the-logs": {
-    settings: { datacenters: 2, racks: 2, hasShortLogs: true, copiesWithoutTimes: true },
+    settings: { datacenters: 2, racks: 2, hasShortLogs: true },
     play(s) {
       s.cut("AB", "XY");
       s.write("X", Quorum, set("x".repeat(50_000)));

@@ -2,9 +2,9 @@ import { assert, assertEquals, assertThrows } from "@std/assert";
 import type { LogPosition, StoredReplica } from "../../../../../core/effects/replica_datastore.ts";
 import { BacklogFiles } from "../../../../../core/replication/log/backlog_files.ts";
 import { BacklogFolder } from "../../../../../core/replication/log/backlog_folder.ts";
+import { refuseFormerResync } from "../../../../../core/replication/log/former_times.ts";
 import { LogMemory } from "../../../../../core/replication/log/log_memory.ts";
 import { StoredLog } from "../../../../../core/replication/log/stored_log.ts";
-import { ByteWriter } from "../../../../../core/lib/bytes.ts";
 import { SeededRandom } from "../../../../../core/system/random.ts";
 import storedFiles from "../../../../fixtures/backlog_files.json" with { type: "json" };
 import compactedFiles from "../../../../fixtures/compacted_backlog.json" with { type: "json" };
@@ -71,16 +71,11 @@ class Node {
     if (datastore instanceof ServerDatastore) datastore.writeRecord();
     if (log.end - inMemory > log.after) log.drop(log.end - inMemory - log.after);
   }
-  /** Asserts that each entry of the log is the right one, and that the times cover no wrong one. */
+  /** Asserts that each entry of the log is the right one. */
   check(): void {
-    const { log, log: { oldest, end, times } } = this;
+    const { log, log: { oldest, end } } = this;
     assertEquals(log.slice(oldest).map(({ effects }) => effects[0]!.keys[0]), this.keys.slice(oldest, end));
     assertEquals(Math.max(0, ...log.archiveBase.version.map(({ position }) => position)), oldest);
-    assert(times.end >= oldest);
-    for (const name of times.names(() => true)) {
-      assertEquals(name, `0:${this.keys[times.get(name)!.overwrite.position - 1]}`);
-    }
-    for (const key of this.keys.slice(times.after, times.end)) assert(times.get(`0:${key}`), key);
   }
   /** Runs a compaction, or its first steps. */
   compact(steps = Infinity, thins = false): void {
@@ -164,7 +159,7 @@ for (const [stores, create] of Object.entries(datastores)) {
     node.check();
   });
 
-  test("keeps the times of the keys that exceed its size", async () => {
+  test("loses the entries that exceed its size", async () => {
     for (const maxBytes of [0, 2000]) {
       const node = new Node(create(), maxBytes);
       for (let round = 0; round < 30; round++) {
@@ -174,7 +169,7 @@ for (const [stores, create] of Object.entries(datastores)) {
         if (round % 4 === 0) node.restart();
         node.check();
       }
-      assertEquals([node.log.oldest > 200, node.log.times.after], [true, 0]);
+      assert(node.log.oldest > 200);
       assert(node.folder.bytes < maxBytes + 2000);
     }
   });
@@ -239,12 +234,12 @@ for (const [stores, create] of Object.entries(datastores)) {
     }
   });
 
-  test("warns once of a full disk, and keeps the times of the keys", () => {
+  test("warns once of a full disk", () => {
     const node = new Node(create());
     node.write(30);
     node.disk.fill();
     for (let count = 0; count < 3; count++) node.write(30);
-    assertEquals([node.log.oldest > 0, node.log.times.after, node.logger.lines.length], [true, 0, 1]);
+    assertEquals([node.log.oldest > 0, node.logger.lines.length], [true, 1]);
     node.check();
     node.disk.capacity = Infinity;
     node.write(30);
@@ -264,7 +259,7 @@ Deno.test("BacklogFiles gives up the archive if a file is damaged while the node
   }
   assertThrows(() => node.log.at(1), Error, "damaged");
   node.log.releaseShared();
-  assertEquals([node.log.oldest, node.log.times.after], [55, 0]);
+  assertEquals(node.log.oldest, 55);
   node.check();
 });
 
@@ -297,16 +292,31 @@ Deno.test("BacklogFiles doesn't use a compacted file if the log has lost the ent
   assertEquals([node.log.oldest, node.log.end], [25, 30]);
 });
 
-Deno.test("BacklogFiles opens the files of version 0.7", () => {
+Deno.test("BacklogFiles opens the files of version 0.7, and deletes their times", async () => {
   const node = new Node(new MemoryDatastore(), 2000);
   for (let count = 0; count < 8; count++) node.write(9);
   node.restore(storedFiles);
-  assertEquals([node.log.oldest, node.log.times.after, node.log.times.size], [29, 0, 40]);
+  assertEquals(node.log.oldest, 29);
   node.check();
   for (let count = 0; count < 8; count++) node.write(9);
   node.restart();
-  assertEquals(node.log.times.after, 0);
   node.check();
+  assertEquals((await node.paths()).filter((path) => path.endsWith(".times")), []);
+});
+
+Deno.test("refuseFormerResync() refuses the times of version 0.7 only if they stand in for lost entries", async () => {
+  const complete = new Node();
+  complete.write(72);
+  await settled();
+  const files = Object.entries(storedFiles).map(([path, text]) => [path, Uint8Array.fromBase64(text)] as const);
+  const [times, entries] = [true, false].map((is) => files.filter(([path]) => path.endsWith(".times") === is));
+  const check = (files: readonly (readonly [string, Uint8Array])[]) => {
+    const { disk } = new Node();
+    disk.restoreFiles(new Map(files));
+    refuseFormerResync(disk.files, "/backlog");
+  };
+  for (const lacking of [files, times!]) assertThrows(() => check(lacking), Error, "only version 0.7 can finish");
+  for (const whole of [[], entries!, [...times!, ...complete.disk.copyFiles()]]) check(whole);
 });
 
 Deno.test("BacklogFiles opens the compacted files of version 0.8", () => {
@@ -315,39 +325,6 @@ Deno.test("BacklogFiles opens the compacted files of version 0.8", () => {
   node.restore(compactedFiles);
   assertEquals([node.log.oldest, node.log.intactAfter > 70, node.log.at(1).isGap], [0, true, true]);
   assert(node.checkCompacted() < 30 && node.log.at(node.log.intactAfter).isIncomplete);
-});
-
-Deno.test("BacklogFiles compacts the files of the times while the same keys change, and loses none", async () => {
-  const node = new Node(new MemoryDatastore(), 0);
-  node.write(100);
-  for (let round = 1; round <= 400; round++) {
-    node.write(9, 5, 1, 7);
-    await settled();
-    if (round % 130 !== 0) continue;
-    node.restart();
-    assertEquals([node.log.times.after, node.log.times.size], [0, 101]);
-    node.check();
-  }
-  const bytes = node.disk.copyFiles().values().reduce((sum, { length }) => sum + length, 0);
-  assert(bytes < 5 * node.log.times.bytes, `${bytes} bytes`);
-});
-
-Deno.test("StoredLog.mergeTimes() stores the primary's times, which are complete only with the last part", () => {
-  for (const isInterrupted of [false, true]) {
-    const [{ log }, other] = [new Node(new MemoryDatastore(), 0), new Node()];
-    for (let position = 1; position <= 45; position++) log.append(entryAt(position, [overwrite(`k${position}`)]));
-    log.drop(45);
-    other.log.replaceAfter(45, log.base);
-    const read = log.times.reader();
-    for (let hasMore = true; hasMore;) {
-      const out = new ByteWriter();
-      hasMore = read(out, 500);
-      const head = hasMore || isInterrupted ? undefined : log.times.head;
-      other.log.mergeTimes({ records: out.bytes.subarray(0, out.length), head });
-    }
-    other.restart();
-    assertEquals([other.log.times.after, other.log.times.size], [isInterrupted ? 45 : 0, 45]);
-  }
 });
 
 Deno.test("BacklogFolder.keepOnly() deletes the files of other logs, and creates no folder", async () => {

@@ -15,20 +15,3 @@ Deno.test("NameTable finds each name, and lists them in order, whatever their si
   }
   assertEquals([listed, table.findName("4:")], [names, NO_RECORD]);
 });
-
-Deno.test("NameTable adds nothing beyond the memory that it shares, until another table is released", () => {
-  const memory = { bytes: 0, maxBytes: 1000 };
-  const [one, other] = [new NameTable(1, memory), new NameTable(1, memory)];
-  for (let i = 0; i < 100; i++) one.findName(`0:${i}`, true);
-  assertEquals([one.size, other.findName("0:longer", true)], [30, NO_RECORD]);
-  one.release();
-  assertEquals(other.findName("0:longer", true), 0);
-});
-
-Deno.test("NameTable.read() refuses a record that is cut off", () => {
-  const [table, out] = [new NameTable(1), new ByteWriter()];
-  table.write(table.findName("0:key", true), out);
-  for (let length = 1; length < out.length; length++) {
-    assertThrows(() => table.read(out.bytes.subarray(0, length), () => true, () => {}), BinaryError);
-  }
-});

@@ -13,6 +13,7 @@ import {
   type EntryId,
   type KeyName,
   plainCommand,
+  SNAPSHOT_REQUEST,
 } from "../../../../../../core/effects/effect.ts";
 import type { EffectList } from "../../../../../../core/effects/effect_list.ts";
 import { LOCKS_DATABASE } from "../../../../../../core/effects/locks.ts";
@@ -29,13 +30,7 @@ import type { LogReplicaSet } from "../../../../../../core/replication/cluster/l
 import { nameOf, toKeyName } from "../../../../../../core/replication/log/entry_log.ts";
 import { HybridClock, TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import { LogMemory } from "../../../../../../core/replication/log/log_memory.ts";
-import {
-  changesAllKeys,
-  changesOf,
-  namesOf,
-  SNAPSHOT_REQUEST,
-  snapshotsOf,
-} from "../../../../../../core/replication/log/merge.ts";
+import { changesAllKeys, changesOf, namesOf } from "../../../../../../core/replication/log/merge.ts";
 import { StoredLog } from "../../../../../../core/replication/log/stored_log.ts";
 import { VersionVector } from "../../../../../../core/replication/log/version_vector.ts";
 import type { Message } from "../../../../../../core/replication/messages/messages.ts";
