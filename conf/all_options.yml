@@ -307,8 +307,8 @@ dyn_o_mite:
   # or without a data file.
   #backlog_size: 0
 
-  # Memory per node or worker for merging those writes, which take 32 bytes each. As much again holds
-  # the times of their keys, for a resync. 0: a quarter of the heap limit.
+  # Memory per node or worker for merging those writes, which take 32 bytes each. 0: a quarter of the
+  # heap limit.
   #backlog_memory: 0
 
   # ---- Access ----

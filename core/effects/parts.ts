@@ -30,6 +30,13 @@ export interface PartChange {
 /** An effect can add to the end of a stream, or move the position up to which a group has read it. */
 export type SequenceRole = "append" | "advance";
 
+/** Sorts what has been added to the ends of a list or stream. */
+export interface Reordering {
+  readonly reads: readonly ClientCommand[];
+  /** Takes the replies to `reads`. Returns undefined if the value doesn't end with those additions. */
+  operationsOf(replies: readonly Uint8Array[]): readonly Effect[] | undefined;
+}
+
 export interface PartCodec {
   /**
    * Describes the effects that one entry has on one key. An element is undefined if its effect concerns the value as a
@@ -47,6 +54,8 @@ export interface PartCodec {
    * these increments, without changing whether the key exists or when it expires.
    */
   resetOf?(deletion: Effect, newer: readonly Effect[]): Effect | undefined;
+  /** Takes a key's last changes in timestamp order. Undefined if their order matters beyond that of added elements. */
+  reorderingOf?(key: KeyName, effects: readonly Effect[]): Reordering | undefined;
   /** The effect that makes the key expire at this time, in ms since 1970. */
   expiryOf(key: KeyName, time: number): Effect;
   /** A read that replies with the number of parts, as a RESP integer. Undefined if the type has no `remove`. */

@@ -186,11 +186,6 @@ export class RandomMessages {
   readonly entryId = (): EntryId => ({ epoch: this.integer(), position: this.integer() });
   readonly requestId = (): RequestId => ({ origin: this.integer(), number: this.integer() });
   readonly epochStart = (): EpochStart => ({ epoch: this.integer(), start: this.integer(), isDegraded: this.flag() });
-  readonly flush = () => ({
-    ...this.entryId(),
-    timestamp: this.integer(),
-    database: this.optional(() => this.integer()),
-  });
   readonly base = (): LogBase => ({ version: this.list(this.entryId), timestamp: this.integer() });
   readonly keyName = (): KeyName => ({ database: this.integer(), key: this.text() });
   readonly range = (): ByteRange => {
@@ -452,6 +447,7 @@ export class RandomMessages {
       end: this.integer(),
       dataBytes: this.optional(() => this.integer()),
       shared: this.optional(() => this.integer()),
+      omitsBacklog: this.optional(() => this.flag()),
     }),
     copy: () => ({
       type: "copy",
@@ -462,20 +458,6 @@ export class RandomMessages {
       isLast: this.flag(),
       round: this.integer(),
       parts: this.optional(() => this.list(() => ({ name: this.keyName(), bytes: this.bytes(), isLast: this.flag() }))),
-      times: this.optional(() => ({
-        records: this.bytes(),
-        head: this.optional(() => ({
-          after: this.integer(),
-          end: this.integer(),
-          forgottenAt: this.integer(),
-          lastId: this.entryId(),
-          skippedEnd: this.integer(),
-          skippedAt: this.integer(),
-          flushes: this.list(this.flush),
-          flushed: this.integer(),
-          hasRequests: this.flag(),
-        })),
-      })),
     }),
     reads: () => ({ type: "reads", keys: this.bytes() }),
     shared: () => ({ type: "shared", epoch: this.integer(), position: this.integer(), received: this.integer() }),
@@ -514,15 +496,7 @@ export class RandomMessages {
       copies: this.list(this.effect),
       overwrittenAt: this.list(() => this.integer()),
       claims: this.list(() => this.integer()),
-      times: this.optional(() =>
-        this.list(() => ({
-          ...this.entryId(),
-          timestamp: this.integer(),
-          bound: this.integer(),
-          changedAt: this.integer(),
-        }))
-      ),
-      flushes: this.optional(() => this.list(this.flush)),
+      needsSweep: this.optional(() => this.flag()),
       isChanged: this.list(() => this.optional(() => this.flag())),
       version: this.list(this.entryId),
       isLast: this.flag(),

@@ -1,6 +1,6 @@
 /**
  * One pass that removes entries from a backlog (survivors.ts), so that it grows with the data and not with the traffic.
- * It goes backwards, a segment in each step, and joins what is left of neighbors.
+ * It reads a segment in each step: first forwards, and then backwards, when it joins what is left of neighbors.
  *
  * Entries keep their positions, ids and timestamps, so they are shipped and merged like any others. The last entry of
  * each epoch in a segment stays, if only as a gap, because version vectors must reach it.
@@ -55,6 +55,8 @@ export class Compaction {
   removedCount = 0;
   readonly #entries: EntryStore;
   readonly #unread: EntrySegment[];
+  /** For the first segments of `#unread`: 1 for each entry that may create a part of a value. */
+  readonly #creators: Uint8Array[] = [];
   readonly #basis: number;
   readonly #thins: boolean;
   readonly #survivors: Survivors;
@@ -79,12 +81,16 @@ export class Compaction {
 
   /** Returns false if the pass is over. The log may change between two steps. Throws if the archive is damaged. */
   step(): boolean {
-    const segment = this.#unread.pop();
+    if (this.#creators.length < this.#unread.length) {
+      this.#creators.push(this.#creatorsOf(this.#unread[this.#creators.length]!));
+      return true;
+    }
+    const [segment, creators] = [this.#unread.pop(), this.#creators.pop()];
     if (segment === undefined || !this.#entries.has(segment)) {
       this.#write();
       return false;
     }
-    const [rest, { segmentBytes }] = [this.#restOf(segment), this.#entries];
+    const [rest, { segmentBytes }] = [this.#restOf(segment, creators!), this.#entries];
     const { length } = rest.out;
     const isAlone = length >= segmentBytes / 2 && length > segment.length * (1 - GAIN_MIN);
     const span = (this.#rests.at(-1)?.segment.end ?? 0) - segment.after;
@@ -97,7 +103,17 @@ export class Compaction {
     return true;
   }
 
-  #restOf(segment: EntrySegment): Rest {
+  #creatorsOf(segment: EntrySegment): Uint8Array {
+    const creators = new Uint8Array(segment.entryCount);
+    if (!this.#entries.has(segment) || segment.end <= this.#entries.oldest) return creators;
+    const { bytes } = this.#entries.segmentOf(segment.end).out;
+    const first = segment.indexOf(Math.max(segment.after, this.#entries.oldest) + 1);
+    for (let index = first; index < creators.length; index++) {
+      creators[index] = Number(this.#survivors.createsParts(bytes, segment.offsets[index]!));
+    }
+    return creators;
+  }
+  #restOf(segment: EntrySegment, creators: Uint8Array): Rest {
     const after = Math.max(segment.after, this.#entries.oldest);
     const { bytes } = this.#entries.segmentOf(segment.end).out;
     const kept: { readonly index: number; readonly isGap: boolean }[] = [];
@@ -106,7 +122,7 @@ export class Compaction {
     let isIncomplete = false;
     for (let index = segment.entryCount - 1, first = segment.indexOf(after + 1); index >= first; index--) {
       const offset = segment.offsets[index]!;
-      const fate = this.#survivors.fateOf(bytes, offset);
+      const fate = this.#survivors.fateOf(bytes, offset, creators[index] === 1);
       const stays = fate === Fate.Needed || (fate === Fate.Repairable && !this.#thins);
       const [epoch, position] = [epochOf(bytes, offset), positionOf(bytes, offset)];
       const isLast = position > (lastOfEpoch.get(epoch) ?? -1);

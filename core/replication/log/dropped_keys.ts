@@ -3,9 +3,10 @@
  * that changed it. A partial resync sends these keys. There can be a million names, and every write updates one. So an
  * update touches only two memory locations: a slot of a hash table, and the key's record, which doesn't move:
  *
- *     record    position (7 bytes; 0 if it was removed) | own position (7) | database (4) | length of the name (4) | name
+ *     record    position (7 bytes; 0 if it was removed) | own (7) | sent (7) | database (4) | length (4) | name
  *
- * The own position is that of this datacenter's last change, for a resync of another datacenter; 0 if there is none.
+ * For a resync of another datacenter, `own` is the position of this one's last change, and `sent` that of its last change
+ * or snapshot; 0 if there is none.
  *
  * Even so, cache misses take most of the time. Keys are therefore added in batches whose slots are prefetched, so that
  * the misses overlap.
@@ -15,7 +16,8 @@ import { copyBytes, decodeLatin1, encodeLatin1, equalBytes, NO_BYTES } from "../
 import { fnv1a } from "../../lib/fnv1a.ts";
 
 const OWN = FIXED_BYTES;
-const DATABASE = OWN + FIXED_BYTES;
+const SENT = OWN + FIXED_BYTES;
+const DATABASE = SENT + FIXED_BYTES;
 const LENGTH = DATABASE + 4;
 const NAME = LENGTH + 4;
 
@@ -24,11 +26,14 @@ const TABLE_SIZE_MIN = 128;
 const NAME_BYTES = 16;
 const NONE = -1;
 const BATCH_SIZE = 64;
-/** Integers per key in a batch: database, start, end, hash, and 1 for an own change. */
+/** Integers per key in a batch: database, start, end, hash and author. */
 const FIELDS = 5;
 /** Number of buckets in the histogram of positions that is used to find the oldest names. */
 const PARTS = 1024;
 const STEP_BYTES = 8192;
+
+export const Author = { Other: 0, Own: 1, OwnSnapshot: 2 } as const;
+export type Author = typeof Author[keyof typeof Author];
 
 export class DroppedKeys {
   #count = 0;
@@ -71,7 +76,14 @@ export class DroppedKeys {
    * Records that the key `bytes[start, end)` changed at `position`, which must be the highest so far. The bytes are
    * borrowed until `count` is read.
    */
-  add(database: number, bytes: Uint8Array, start: number, end: number, position: number, isOwn = false): void {
+  add(
+    database: number,
+    bytes: Uint8Array,
+    start: number,
+    end: number,
+    position: number,
+    author: Author = Author.Other,
+  ): void {
     if (this.#batchCount === BATCH_SIZE || bytes !== this.#source) this.#addBatch();
     this.#source = bytes;
     this.#last = position;
@@ -82,7 +94,7 @@ export class DroppedKeys {
     batch[index + 1] = start;
     batch[index + 2] = end;
     batch[index + 3] = hashOf(database, bytes, start, end);
-    batch[index + 4] = Number(isOwn);
+    batch[index + 4] = author;
   }
   #addBatch(): void {
     if (this.#batchCount === 0) return;
@@ -95,7 +107,8 @@ export class DroppedKeys {
     for (let i = 0; i < length; i += FIELDS) {
       const position = this.#batchPositions[i / FIELDS]!;
       const record = this.#add(batch[i]!, bytes, batch[i + 1]!, batch[i + 2]!, batch[i + 3]!, position);
-      if (batch[i + 4] === 1) writeFixed(position, this.#records, record + OWN);
+      if (batch[i + 4] === Author.Own) writeFixed(position, this.#records, record + OWN);
+      if (batch[i + 4] !== Author.Other) writeFixed(position, this.#records, record + SENT);
     }
   }
   #prefetchSlots(length: number): void {
@@ -120,7 +133,7 @@ export class DroppedKeys {
     writeFixed(position, this.#records, record);
     return record;
   }
-  /** The own position of a key (in latin-1). */
+  /** The field `own` of a key (in latin-1). */
   ownPositionOf(database: number, key: string): number {
     this.#addBatch();
     const bytes = encodeLatin1(key);
@@ -209,12 +222,12 @@ export class DroppedKeys {
     }
   }
 
-  /** Yields for each name that is there now: its key if its own position follows `after`, and otherwise undefined. */
-  *ownKeysAfter(after: number): Generator<{ database: number; key: string } | undefined, void> {
+  /** Yields for each name that is there now: its key if `sent` follows `after`, and otherwise undefined. */
+  *sentAfter(after: number): Generator<{ database: number; key: string } | undefined, void> {
     this.#addBatch();
     const records = this.#records.slice(0, this.#end);
     for (let record = 0; record < records.length; record = endOf(records, record)) {
-      if (readFixed(records, record + OWN) <= after) yield undefined;
+      if (readFixed(records, record + SENT) <= after) yield undefined;
       else {
         const key = decodeLatin1(records, record + NAME, endOf(records, record));
         yield { database: readLength(records, record + DATABASE), key };

@@ -18,7 +18,7 @@
  */
 import { BinaryReader } from "../../lib/binary_codec.ts";
 import { ByteWriter, decodeLatin1 } from "../../lib/bytes.ts";
-import type { Effect, KeyName } from "../../effects/effect.ts";
+import { type Effect, EffectKind, type KeyName } from "../../effects/effect.ts";
 import { EffectList, isShipped } from "../../effects/effect_list.ts";
 import {
   addEffects,
@@ -40,7 +40,7 @@ import type { Entry, EntryHead, LogBase, RequestId } from "../../effects/log_ent
 import type { ArchivedBytes } from "../../system/log_archive.ts";
 import type { BacklogFiles, LogPoint } from "./backlog_files.ts";
 import { type Compacted, Compaction, type CompactionRules } from "./compaction.ts";
-import { DroppedKeys } from "./dropped_keys.ts";
+import { Author, DroppedKeys } from "./dropped_keys.ts";
 import { DroppedRequests, type LoggedRequest } from "./dropped_requests.ts";
 import { type Archiver, type EntrySegment, EntryStore } from "./entry_store.ts";
 import type { LogMemory } from "./log_memory.ts";
@@ -111,7 +111,7 @@ export class EntryLog {
   readonly #dropped = new DroppedKeys();
   /** The position of the entry that is being dropped. */
   #droppedPosition = 0;
-  #isOwnName = false;
+  #author: Author = Author.Other;
   readonly #operations = new EffectList();
   /** Never read. It stops V8 from optimizing away the prefetching reads. */
   #lastRead = 0;
@@ -580,26 +580,28 @@ export class EntryLog {
     const hasOperations = hasFlag(bytes, offset, EntryFlags.Operations);
     const list = this.#operationsAt(bytes, offset);
     while (list.next()) {
-      this.#isOwnName = isOwn && !hasOperations && isShipped(list);
+      this.#author = isOwn && !hasOperations && isShipped(list) ? Author.Own : Author.Other;
       if (list.hasKeys) list.forEachKey(this.#addName);
       else this.#dropped.clear(position);
     }
     if (!isOwn || !hasOperations) return;
     list.borrow(bytes);
     addEffects(bytes, offset, list);
-    this.#isOwnName = true;
-    for (list.rewind(); list.next();) if (isShipped(list)) list.forEachKey(this.#addName);
+    for (list.rewind(); list.next();) {
+      this.#author = list.kind === EffectKind.Exact ? Author.OwnSnapshot : Author.Own;
+      if (isShipped(list)) list.forEachKey(this.#addName);
+    }
   }
   readonly #addName = (database: number, bytes: Uint8Array, start: number, end: number): void =>
-    this.#dropped.add(database, bytes, start, end, this.#droppedPosition, this.#isOwnName);
+    this.#dropped.add(database, bytes, start, end, this.#droppedPosition, this.#author);
   /** The position of the last dropped entry with which this datacenter has changed the key; 0 if none is known. */
   lastOwnDropOf(name: string): number {
     const { database, key } = toKeyName(name);
     return this.#dropped.ownPositionOf(database, key);
   }
-  /** Yields the keys for which that follows `position`, and undefined for each of the others. */
+  /** Yields the keys with such an entry or a snapshot after `position`, and undefined for each of the others. */
   ownDropsAfter(position: number): Iterable<string | undefined> {
-    return this.#dropped.ownKeysAfter(position).map((name) => name && nameOf(name.database, name.key));
+    return this.#dropped.sentAfter(position).map((name) => name && nameOf(name.database, name.key));
   }
   /** Forgets the names of the keys that changed longest ago. */
   dropNames(count: number): void {

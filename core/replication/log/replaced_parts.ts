@@ -3,22 +3,69 @@
  * session that gets `HSET` and `EXPIRE` with each request. It is shown the effects from the newest to the oldest.
  *
  * An assignment also creates its key, which other changes may need. So it is only replaced within a *run*, in which
- * nothing but assignments, increments and snapshots of that key has survived.
+ * nothing but assignments, increments and snapshots of that key has survived. For the changes that other datacenters
+ * make meanwhile, the assignment that may have created a part stays, too.
  */
+import { isNote } from "../../effects/conditions.ts";
 import { type Effect, EffectKind, isAlone, isSnapshot, type KeyName } from "../../effects/effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { wallTimeOf } from "./hybrid_clock.ts";
+import { namesOf } from "./merge.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 
 /** For a key, the timestamp is that of the expiry time which has ended the last run; 0 if anything else has. */
 const Field = { run: 0, timestamp: 1 } as const;
 
+type Codec = Pick<PartCodec, "changesOf"> | undefined;
+
+/** Finds the assignments that may create a part. It is shown the entries from the oldest to the newest. */
+export class CreatedParts {
+  readonly #codec: Codec;
+  /** For a key, how many changes may have removed its parts. For a part, that number at its creation, plus 1. */
+  #keys = new NameTable(1);
+  #parts = new NameTable(1);
+
+  constructor(codec: Codec) {
+    this.#codec = codec;
+  }
+
+  get isEmpty(): boolean {
+    return this.#keys.size === 0;
+  }
+  /** Returns true if one of an entry's effects may create a part. */
+  add(effects: readonly Effect[]): boolean {
+    let creates = false;
+    for (const effect of effects) {
+      const { kind, keys } = effect;
+      if (keys.length === 0) [this.#keys, this.#parts] = [new NameTable(1), new NameTable(1)];
+      if (kind === EffectKind.Commutative || kind === EffectKind.Expiry || isSnapshot(effect) || isNote(effect)) {
+        continue;
+      }
+      const assigned = assignedBy(effect, this.#codec);
+      for (const name of namesOf(effect)) {
+        const key = this.#keys.findName(name, assigned !== undefined);
+        if (key === NO_RECORD) creates ||= assigned !== undefined;
+        else if (assigned === undefined) this.#keys.set(key, 0, this.#keys.get(key, 0) + 1);
+        else creates = this.#assign(assigned, this.#keys.get(key, 0) + 1, !effects.some(isNote)) || creates;
+      }
+    }
+    return creates;
+  }
+  /** A write with a condition isn't `isCertain`: it can be undone. */
+  #assign(names: readonly string[], run: number, isCertain: boolean): boolean {
+    const created = names.map((name) => this.#parts.findName(name, true))
+      .filter((part) => part === NO_RECORD || this.#parts.get(part, 0) !== run);
+    for (const part of isCertain ? created : []) if (part !== NO_RECORD) this.#parts.set(part, 0, run);
+    return created.length > 0;
+  }
+}
+
 export class ReplacedParts {
-  readonly #codec: Pick<PartCodec, "changesOf"> | undefined;
+  readonly #codec: Codec;
   readonly #keys = new NameTable(2);
   readonly #parts = new NameTable(2);
 
-  constructor(codec: Pick<PartCodec, "changesOf"> | undefined) {
+  constructor(codec: Codec) {
     this.#codec = codec;
   }
 
@@ -33,13 +80,13 @@ export class ReplacedParts {
     const [parts, run] = [this.#parts, this.#keys.get(key, Field.run)];
     const isReplaced = (part: number) =>
       part !== NO_RECORD && parts.get(part, Field.run) === run && parts.get(part, Field.timestamp) > timestamp;
-    return this.#assignedBy(effect)?.every((name) => isReplaced(parts.findName(name))) === true;
+    return assignedBy(effect, this.#codec)?.every((name) => isReplaced(parts.findName(name))) === true;
   }
 
   /** To be called for each effect that stays, and has no condition. */
   keep(effect: Effect, timestamp: number): void {
     if (effect.kind === EffectKind.Commutative || isSnapshot(effect)) return;
-    const [{ database, keys, kind }, assigned] = [effect, this.#assignedBy(effect)];
+    const [{ database, keys, kind }, assigned] = [effect, assignedBy(effect, this.#codec)];
     if (assigned === undefined) {
       for (const key of keys) this.endRun({ database, key }, kind === EffectKind.Expiry ? timestamp : 0);
       return;
@@ -62,12 +109,13 @@ export class ReplacedParts {
   #find({ database, key }: KeyName, adds: boolean): number {
     return this.#keys.findName(`${database}:${key}`, adds);
   }
-  /** The names of the parts that the effect assigns; undefined if it does anything else. */
-  #assignedBy(effect: Effect): string[] | undefined {
-    const mayAssign = isAlone(effect) && (effect.kind === EffectKind.Other || effect.kind === EffectKind.Add);
-    const [change] = (mayAssign && this.#codec?.changesOf([effect])) || [];
-    if (change?.verb !== "assign" || change.owners !== undefined || change.parts.length === 0) return undefined;
-    const { database, keys: [key] } = effect;
-    return change.parts.map((part) => `${database}:${change.type} ${key!.length} ${key}${part}`);
-  }
+}
+
+/** The names of the parts that the effect assigns; undefined if it does anything else. */
+function assignedBy(effect: Effect, codec: Codec): string[] | undefined {
+  const mayAssign = isAlone(effect) && (effect.kind === EffectKind.Other || effect.kind === EffectKind.Add);
+  const [change] = (mayAssign && codec?.changesOf([effect])) || [];
+  if (change?.verb !== "assign" || change.owners !== undefined || change.parts.length === 0) return undefined;
+  const { database, keys: [key] } = effect;
+  return change.parts.map((part) => `${database}:${change.type} ${key!.length} ${key}${part}`);
 }

@@ -20,7 +20,7 @@ import type { PartCodec } from "../../effects/parts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
-import { ReplacedParts } from "./replaced_parts.ts";
+import { CreatedParts, ReplacedParts } from "./replaced_parts.ts";
 
 /** An entry has the highest fate of its effects. */
 export const Fate = { Replaced: 0, Repairable: 1, Needed: 2 } as const;
@@ -44,13 +44,23 @@ export class Survivors {
   #overwrites = new NameTable(1);
   readonly #flushes = new Map<number, number>();
   #parts: ReplacedParts;
+  readonly #created: CreatedParts;
 
   constructor(rules: SurvivorRules) {
     this.#rules = rules;
     this.#parts = new ReplacedParts(rules.parts);
+    this.#created = new CreatedParts(rules.parts);
   }
 
-  fateOf(bytes: Uint8Array, offset: number): Fate {
+  /** To be called first for all entries, from the oldest to the newest. */
+  createsParts(bytes: Uint8Array, offset: number): boolean {
+    const effects = this.#effects;
+    this.#read(bytes, offset);
+    let matters = !this.#created.isEmpty;
+    while (!matters && effects.next()) matters = mayBePart(effects);
+    return matters && this.#created.add(effects.decode());
+  }
+  fateOf(bytes: Uint8Array, offset: number, createsParts: boolean): Fate {
     const [effects, timestamp] = [this.#effects, timestampOf(bytes, offset)];
     if (timestamp === PLACEHOLDER_TIMESTAMP) return Fate.Needed;
     const epoch = this.#read(bytes, offset) ? epochOf(bytes, offset) : undefined;
@@ -59,7 +69,7 @@ export class Survivors {
     while (effects.next()) {
       const isExact = effects.kind === EffectKind.Exact;
       if (effects.database === LOCKS_DATABASE) continue;
-      if (mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
+      if (!createsParts && mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
       if (!effects.hasKeys) {
         const isReplaced = effects.kind === EffectKind.Overwrite && this.#flushedAt(flushedBy(effects)) > timestamp;
         raise(isReplaced ? Fate.Replaced : Fate.Needed);

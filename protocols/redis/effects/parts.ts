@@ -6,11 +6,12 @@ import {
   EffectKind,
   type KeyName,
 } from "../../../core/effects/effect.ts";
-import type { PartChange, PartCodec, SequenceRole } from "../../../core/effects/parts.ts";
+import type { PartChange, PartCodec, Reordering, SequenceRole } from "../../../core/effects/parts.ts";
 import { decodeLatin1, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { encodeCommands } from "../wire/build_request.ts";
 import { asWrite, overwrite } from "./key_commands.ts";
+import { reorderingOf } from "./reordering.ts";
 import { mayChangeStream, pendingArgsOf, streamChangeOf, streamRoleOf } from "./stream_parts.ts";
 import { amountOf } from "./sums.ts";
 
@@ -144,6 +145,9 @@ export class RedisParts implements PartCodec {
       if (!Number.isSafeInteger(sum)) return undefined;
     }
     return overwrite({ database: deletion.database, key: deletion.keys[0]! }, "SET", String(sum), "XX", "KEEPTTL");
+  }
+  reorderingOf(key: KeyName, effects: readonly Effect[]): Reordering | undefined {
+    return reorderingOf(key, effects, this.parse);
   }
   expiryOf(key: KeyName, time: number): Effect {
     return { ...overwrite(key, "PEXPIREAT", String(time)), kind: EffectKind.Expiry, elements: [String(time)] };

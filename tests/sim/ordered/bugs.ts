@@ -701,7 +701,7 @@ export const bugs: readonly LogBug[] = [
     description: "a copied key isn't settled although the receiver has changed it, too",
     script: "copy-has-increments-around-a-deletion",
     check: "replicas-differ",
-    edits: [["replica/datacenters/copied_keys.ts", "changes.length > 0 || ", ""]],
+    edits: [["replica/datacenters/copied_keys.ts", "else if (replay !== undefined)", "else if (false)"]],
   },
   {
     name: "ignore-dropped-changes",
@@ -715,17 +715,14 @@ export const bugs: readonly LogBug[] = [
     description: "a key isn't copied when its snapshot has left the log",
     script: "snapshot-is-larger-than-the-log",
     check: "replicas-differ",
-    edits: [
-      ["replica/datacenters/datacenters.ts", 'this.#keysSince(position, "settled", snapshotsOf) ?? []', "[]"],
-      ["replica/datacenters/resync_times.ts", "Math.max(record.lastOwn, record.settled)", "record.lastOwn"],
-    ],
+    edits: [["log/entry_log.ts", "if (!isOwn || !hasOperations) return;", "return;"]],
   },
   {
     name: "never-give-way",
     description: "two datacenters both keep a value that is too large for their logs",
     script: "two-values-are-larger-than-the-logs",
     check: "replicas-differ",
-    edits: [["replica/datacenters/copied_keys.ts", "isChangedTwice && !isFirst", "false"]],
+    edits: [["replica/datacenters/copy_rules.ts", "return isFirst ?", "return true ?"]],
   },
   {
     name: "undo-snapshot-by-copy",

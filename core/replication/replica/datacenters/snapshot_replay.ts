@@ -26,6 +26,8 @@ interface Codec extends Pick<LogProtocol, "lateForm" | "parts"> {
   holdsSince(time: Time): boolean;
   /** Called if the result lacks a change that the sender may have kept. */
   onLeftOut(): void;
+  /** Up to this timestamp, the key may have changes that a resync has brought, and whose entries are missing. */
+  readonly copiedAt: number;
 }
 
 /** Returns the operations that follow the snapshot's value; undefined if the snapshot can't be adopted. */
@@ -51,6 +53,7 @@ export function changesAfter(
   const others = entriesAt(positions.filter(isOther))?.sort(byTime);
   if (others === undefined || others.length === 0) return others && [];
   const first = timeOf(others[0]!);
+  if (first.timestamp < codec.copiedAt) return undefined;
   if (!isNewer(first, changes.conditioned) && !codec.holdsSince(first)) return undefined;
 
   // The sender merges the other changes with those in its value that are newer.

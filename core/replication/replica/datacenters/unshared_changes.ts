@@ -20,12 +20,12 @@ import { Change } from "./copy_rules.ts";
 /** The entries that a resync reads in one step, while it prepares. */
 export const STEP_ENTRIES = 2000;
 
-/** `chain` is the index in `#chains` that follows the key's last change. `own` is a position. */
-const Field = { chain: 0, own: 1, overwrittenAt: 2 } as const;
+/** `chain` is the index in `#chains` that follows the key's last change. The others are as in dropped_keys.ts. */
+const Field = { chain: 0, own: 1, sent: 2, overwrittenAt: 3 } as const;
 
 export class UnsharedChanges {
   readonly #log: StoredLog;
-  readonly #keys = new NameTable(3);
+  readonly #keys = new NameTable(4);
   /** Two numbers for each change: its position, and the index that follows the key's previous change. */
   readonly #chains: number[] | undefined;
   /** The positions of flushes and swaps. */
@@ -89,7 +89,8 @@ export class UnsharedChanges {
     effect.forEachKey((database, bytes, start, end) => {
       const record = keys.find(database, bytes, start, end, true);
       if (this.#chains) keys.set(record, Field.chain, this.#chains.push(position, keys.get(record, Field.chain)));
-      if (isOwn) keys.set(record, Field.own, position);
+      if (isOwn) keys.set(record, Field.sent, position);
+      if (isOwn && effect.kind !== EffectKind.Exact) keys.set(record, Field.own, position);
       if (overwrittenAt > keys.get(record, Field.overwrittenAt)) keys.set(record, Field.overwrittenAt, overwrittenAt);
     });
   }
@@ -123,13 +124,13 @@ export class UnsharedChanges {
     if (this.#field(name, Field.own) > this.#shared) return Change.Logged;
     return lost === Change.None && this.#ownKeyless > this.#shared ? Change.Unknown : lost;
   }
-  /** Yields the keys that it has changed so far, some twice, and undefined for steps that find none. */
+  /** Yields the keys that it has changed or settled so far, some twice, and undefined for steps that find none. */
   *names(): Generator<string | undefined, void> {
     const keys = this.#keys;
     yield* this.#crashed.keys();
     if (this.#hasLostEntries) yield* this.#log.ownDropsAfter(this.#shared);
     for (let record = keys.next(NO_RECORD); record !== NO_RECORD; record = keys.next(record)) {
-      yield keys.get(record, Field.own) > 0 ? keys.nameOf(record) : undefined;
+      yield keys.get(record, Field.sent) > 0 ? keys.nameOf(record) : undefined;
     }
   }
   /** About how many steps `names` takes. */

@@ -1,6 +1,4 @@
-import { assertEquals, assertThrows } from "@std/assert";
-import { BinaryError } from "../../../../../core/lib/binary_codec.ts";
-import { ByteWriter } from "../../../../../core/lib/bytes.ts";
+import { assertEquals } from "@std/assert";
 import { NameTable, NO_RECORD } from "../../../../../core/replication/log/name_table.ts";
 
 Deno.test("NameTable finds each name, and lists them in order, whatever their sizes", () => {

@@ -16,6 +16,7 @@ const derived = { ...b, readsOtherKeys: true };
 const ifAbsent = noteOf(a, { test: Test.Absent }, 1);
 const text = encode("text");
 const assign = (...fields: string[]) => effect(EffectKind.Other, "a", "assign", ...fields);
+const [f, fg] = [assign("f"), assign("f", "g")];
 const expire = (ms: number) => effect(EffectKind.Expiry, "a", String(wallTimeOf(1) + ms));
 const removal = effect(EffectKind.Other, "a", "remove", "g");
 function changeOf({ elements: [verb, ...parts] }: Effect): PartChange | undefined {
@@ -37,14 +38,17 @@ const table: readonly [string, Effect[][], string][] = [
   ["but only in its database", [[a], [{ ...a, database: 1 }], [keyless(EffectKind.Overwrite, "1")]], "NRN"],
   ["and no script", [[script], [flush], [overwrite(PseudoKey.Script)]], "NNN"],
   ["a swap moves earlier values away", [[a], [keyless(EffectKind.Other, "0 1")], [a], [flush]], "NNRN"],
-  ["an assignment replaces one to its fields", [[assign("f")], [assign("f", "g")], [assign("f")]], "RNN"],
-  ["also across an increment", [[assign("f")], [increment("a")], [assign("f")]], "RNN"],
-  ["or a snapshot", [[assign("f")], [effect(EffectKind.Exact, "a", "1:1")], [assign("f")]], "RNN"],
-  ["but not across a removal, which might then empty the key", [[assign("f")], [removal], [assign("f")]], "NNN"],
-  ["nor one that an expiry time needs", [[assign("f")], [assign("f")], [expire(900)], [assign("f")]], "RNNN"],
-  ["or a derived key", [[assign("f")], [derived], [assign("f")]], "NNN"],
-  ["nor if it has a condition", [[assign("f")], [ifAbsent, assign("f")]], "NN"],
-  ["a session keeps its last request", [[assign("f"), expire(900)], [assign("f"), expire(900)]], "RN"],
+  ["an assignment replaces one to its fields", [[fg], [f], [fg], [f]], "NRNN"],
+  ["but not the one that creates a field", [[f], [fg], [fg], [fg]], "NNRN"],
+  ["or creates it again", [[f], [removal], [f], [f], [f]], "NNNRN"],
+  ["or may do so, if a condition fails", [[ifAbsent, f], [f], [f], [f]], "NNRN"],
+  ["it does so across an increment", [[f], [f], [increment("a")], [f]], "NRNN"],
+  ["or a snapshot", [[f], [f], [effect(EffectKind.Exact, "a", "1:1")], [f]], "NRNN"],
+  ["but not across a removal, which might then empty the key", [[f], [f], [removal], [f]], "NNNN"],
+  ["nor one that an expiry time needs", [[f], [f], [f], [expire(900)], [f]], "NRNNN"],
+  ["or a derived key", [[f], [f], [derived], [f]], "NNNN"],
+  ["nor if it has a condition", [[f], [f], [ifAbsent, f]], "NNN"],
+  ["a session keeps its first and last request", Array(4).fill([f, expire(900)]), "NRRN"],
   ["an expiry time stays unless it is renewed early", [[expire(-2)], [expire(900)], [expire(900)]], "NRN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
   ["a message stays unless it is local", [[messageEffect(text, 0, false)], [messageEffect(text, 0, true)]], "HR"],
@@ -57,11 +61,14 @@ function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) =
     keysOf: () => [{ database: 0, key: "a" }],
     isAtHome: ({ key }, epoch) => key === "home" && epoch === 1,
   });
-  const fates = [...entries.entries()].reverse().map(([i, effects]) => {
+  const encoded = entries.map((effects, i) => {
     const out = new ByteWriter();
     entry.write(entryAt(i + 1, effects, { timestamp: timestamps[i]!, id: { epoch, position: i + 1 } }), out);
-    const fate = survivors.fateOf(out.bytes, 0);
-    if (fate !== Fate.Replaced) survivors.keep(out.bytes, 0);
+    return [out.bytes, survivors.createsParts(out.bytes, 0)] as const;
+  });
+  const fates = encoded.reverse().map(([bytes, createsParts]) => {
+    const fate = survivors.fateOf(bytes, 0, createsParts);
+    if (fate !== Fate.Replaced) survivors.keep(bytes, 0);
     return "RHN"[fate];
   });
   return fates.reverse().join("");

@@ -45,7 +45,7 @@ function setUp(datacenter = A, datacenterCount = 2) {
       hasOrder: () => false,
       isOutlived: () => false,
     },
-    copied: { includedIn: () => state.included, overwriteOf: () => ({ timestamp: 0, epoch: 0 }) },
+    copied: { includedIn: () => state.included, timestampOf: () => -1 },
     shipping: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
     },
@@ -204,7 +204,7 @@ Deno.test("ConflictedKeys.copyEnded() requests a repair only if keys are left to
 // ---- Requests
 Deno.test("ConflictedKeys repeats a request that another datacenter has received but not answered", () => {
   const { replica, conflicts, state, tick } = setUp(B);
-  conflicts.settle("0:k", 0);
+  conflicts.settle("0:k", Rank.Unknown, 0);
   const request = ["request k at 1"];
   assertEquals([tick(), tick(3000)], [request, []]);
   state.acknowledged[A] = "B1:99";
@@ -214,9 +214,9 @@ Deno.test("ConflictedKeys repeats a request that another datacenter has received
 Deno.test("ConflictedKeys doesn't let a renewed request delay the reminder of an older one", () => {
   const { conflicts, state, tick } = setUp(B);
   state.acknowledged[A] = "B1:99";
-  for (const name of ["0:a", "0:b"]) conflicts.settle(name, 0);
+  for (const name of ["0:a", "0:b"]) conflicts.settle(name, Rank.Unknown, 0);
   tick();
-  conflicts.settle("0:a", 1000);
+  conflicts.settle("0:a", Rank.Unknown, 1000);
   assertEquals([tick(1000), tick(2000)], [["request a at 1"], ["request b at 1"]]);
 });
 
@@ -278,7 +278,7 @@ Deno.test("ConflictedKeys adopts the best of the snapshots that are waiting, in 
 // ---- Adopting snapshots
 Deno.test("ConflictedKeys adopts a snapshot once the log has its entries, and replays the further changes", () => {
   const { replica, conflicts, state, tick, receive } = setUp(B);
-  conflicts.settle("0:k", 0);
+  conflicts.settle("0:k", Rank.Unknown, 0);
   tick();
   receive("A2 SNAPSHOT k A1:1 #50");
   assertEquals([tick(3000), replica.store.applied], [[], []]);
@@ -305,7 +305,7 @@ const obstacles: Record<string, [(test: ReturnType<typeof setUp>) => void, logge
 for (const [name, [prepare, logged]] of Object.entries(obstacles)) {
   Deno.test(`ConflictedKeys doesn't adopt a snapshot if ${name}`, () => {
     const test = setUp(B);
-    test.conflicts.settle("0:k", 0);
+    test.conflicts.settle("0:k", Rank.Unknown, 0);
     test.tick();
     test.receive("A1 SNAPSHOT k B1:1 #50");
     prepare(test);
@@ -425,7 +425,7 @@ const searches: [name: string, entries: string[], logged?: string][] = [
   ["a server's expiration after a remote increment", ["B1 INCR k", "A1 GONE k"], "request k at 1"],
   ["a remote change that is older than an expiration", ["A1 50 EXPIRED k", "B1 40 INCR k"], "request k at 0"],
   ["a remote change that is newer than an expiration", ["A1 50 EXPIRED k", "B1 60 INCR k"]],
-  ["a remote change after a lost write", ["A1 LOST k", "B1 INCR k"], "request k at 2"],
+  ["a remote change after a lost write", ["A1 LOST k", "B1 INCR k"], "request k at 1"],
 ];
 for (const [name, entries, logged] of searches) {
   Deno.test(`ConflictedKeys.begin() ${logged === undefined ? "ignores" : "settles"} ${name}`, () => {
@@ -450,7 +450,7 @@ Deno.test("ConflictedKeys.begin() settles a value from a resync on which changes
   const operations = ["VALUE j", "VALUE k", "INCR k", "EXACT l", "INCR l"].map(effectOf);
   replica.log.append({ ...replica.entry("A1"), operations });
   conflicts.begin();
-  assertEquals(tick(3000), ["request k at 1"]);
+  assertEquals(tick(3000), [`request k at ${Rank.Replayed}`]);
 });
 
 Deno.test("ConflictedKeys.begin() remembers its predecessor's snapshot, which a worse one may cross", () => {
@@ -503,7 +503,7 @@ Deno.test("ConflictedKeys.begin() settles the keys of its predecessor's overtake
 
 Deno.test("ConflictedKeys.begin() repeats the requests of an earlier epoch that have left the log", () => {
   const { replica, conflicts, tick } = setUp(B);
-  conflicts.settle("0:k", 0);
+  conflicts.settle("0:k", Rank.Unknown, 0);
   tick();
   replica.log.drop(2);
   conflicts.begin();

@@ -1,6 +1,5 @@
 import { assert, assertEquals } from "@std/assert";
-import { NO_STAMP } from "../../../../../../core/replication/log/key_times.ts";
-import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
+import { Change } from "../../../../../../core/replication/replica/datacenters/copy_rules.ts";
 import {
   type CopiedPart,
   DatacenterResync,
@@ -30,7 +29,7 @@ const summaryOf = ({ copies, isChanged, isLast }: CopiedPart) => [textsOf(copies
 Deno.test("DatacenterResync sends the keys that were changed or settled here since the other side's version", () => {
   const logged = ["A1 SET old", "A1 SET a", "B1 SET theirs", "A1 SNAPSHOT s A1:1", `A1 SET ${LOCK}`];
   const { resync, next } = setUp(logged, { has: "A1:1" });
-  assertEquals([resync.copiedKeys, resync.keysLeft], [0, 2]);
+  assertEquals([resync.copiedKeys, resync.keysLeft], [0, undefined]);
   assertEquals(next(), {
     position: 5,
     copies: [effectOf("VALUE a"), effectOf("VALUE s")],
@@ -40,22 +39,28 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
     isLast: true,
     hasAllKeys: false,
     timestamp: 6,
-    claims: [Claim.Logged, Claim.None],
-    times: [{ ...idsOf("A1:2")[0]!, timestamp: 2, bound: 0, changedAt: 2 }, { ...NO_STAMP, bound: 0, changedAt: 0 }],
-    flushes: [],
+    claims: [Change.Logged, Change.None],
+    needsSweep: false,
   });
   assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
 });
 
-Deno.test("DatacenterResync sends the absence of an evicted key only if the other side's value is outdated", () => {
-  const { replica, next } = setUp(["A1 SET a", "A1 SNAPSHOT s A1:1"]);
-  Object.assign(replica.node, { eviction: { mayBeEvicted: () => true } });
-  assertEquals(next().copies, [effectOf("VALUE a")]);
+Deno.test("DatacenterResync asks for a repair instead of a sweep if keys may have been evicted here", () => {
+  const { replica, next } = setUp(["A1 SET a", "B1 FLUSHALL", "A1 SET x"], { dropped: 2, has: "B1:1" });
+  Object.assign(replica.node, { eviction: { mayBeEvicted: () => true, hasEvicted: true } });
+  const parts = [next(), next(), next()];
+  assertEquals(parts.map(summaryOf).slice(0, 2), [["VALUE x", [true], false], [
+    "VALUE x; VALUE y",
+    [true, undefined],
+    false,
+  ]]);
+  assertEquals([parts[2]!.needsSweep, replica.node.repairs.length], [false, 1]);
 });
 
-Deno.test("DatacenterResync makes the highest claim to keys whose changes were dropped", () => {
-  const { next } = setUp(["A1 SET a", "A1 SNAPSHOT s A1:1"], { dropped: 2 });
-  assertEquals(next().claims, [Claim.Lost, Claim.None]);
+Deno.test("DatacenterResync names the keys of its own lost entries", () => {
+  const { next } = setUp(["A1 SET a", "B1 SET theirs", "A1 EXPIRED gone", "A1 SET b"], { dropped: 3 });
+  const { copies, claims } = next();
+  assertEquals([textsOf(copies), claims], ["VALUE a; VALUE b", [Change.Lost, Change.Logged]]);
 });
 
 Deno.test("DatacenterResync sends a key again only if it has changed since it was read", () => {
@@ -65,7 +70,7 @@ Deno.test("DatacenterResync sends a key again only if it has changed since it wa
   replica.add("A1 SET k1", "A1 SET new", "B1 SET theirs");
   const last = next();
   assertEquals(summaryOf(last), ["VALUE k16; VALUE k1; VALUE new", [true, true, true], true]);
-  assertEquals(last.claims, [Claim.Logged, Claim.Logged, Claim.Logged]);
+  assertEquals(last.claims, [Change.Logged, Change.Logged, Change.Logged]);
 });
 
 Deno.test("DatacenterResync of all keys sends deleted keys, a scan, and what any datacenter changed meanwhile", () => {
@@ -78,15 +83,17 @@ Deno.test("DatacenterResync of all keys sends deleted keys, a scan, and what any
   assertEquals([...summaryOf(last), last.hasAllKeys], ["VALUE x", [false], true, true]);
 });
 
-Deno.test("DatacenterResync sends a flush in place of a scan", () => {
-  const { next } = setUp(["A1 SET a", "A1 FLUSHDB 0", "A1 INCR b"], { dropped: 2 });
-  const part = next();
-  assertEquals(summaryOf(part), ["VALUE a; VALUE b", [true, true], true]);
-  assertEquals(part.flushes, [{ ...idsOf("A1:2")[0]!, timestamp: 2, database: 0 }]);
-  assertEquals(part.times!.map(({ timestamp }) => timestamp), [2, 2]);
+Deno.test("DatacenterResync scans after a flush, and asks for a sweep unless it had to scan twice", () => {
+  for (const isFlushedAgain of [false, true]) {
+    const { replica, next } = setUp(["A1 FLUSHDB 0", "A1 INCR b"]);
+    assertEquals([next(), next()].map(({ copies }) => textsOf(copies)), ["VALUE b", "VALUE x; VALUE y"]);
+    if (isFlushedAgain) replica.add("A1 FLUSHALL"), next();
+    const { isLast, needsSweep } = next();
+    assertEquals([isLast, needsSweep, replica.node.repairs.length], [true, !isFlushedAgain, Number(isFlushedAgain)]);
+  }
 });
 
-Deno.test("DatacenterResync reads a long log in steps, and sends each key once", () => {
+Deno.test("DatacenterResync reads a long log in steps, and sends each key", () => {
   const names = Array.from({ length: 9000 }, (_, i) => `k${i % 7000}`);
   const { replica, resync } = setUp(names.map((name) => `A1 SET ${name}`), { dropped: 4000 });
   assertEquals(resync.keysLeft, undefined);
@@ -96,7 +103,7 @@ Deno.test("DatacenterResync reads a long log in steps, and sends each key once",
     sent.push(...resync.part?.copies.map(({ keys }) => keys[0]!) ?? []);
     isLast = resync.part?.isLast === true;
   }
-  assertEquals(sent.sort(), names.slice(0, 7000).sort());
+  assertEquals([...new Set(sent)].sort(), names.slice(0, 7000).sort());
 });
 
 Deno.test("DatacenterResync.read() waits for the throttle, and until the last batch is taken", () => {

@@ -2,7 +2,6 @@ import { assertEquals } from "@std/assert";
 import type { EntryId } from "../../../../../../core/effects/effect.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import type { Message } from "../../../../../../core/replication/messages/messages.ts";
-import { Claim } from "../../../../../../core/replication/replica/datacenters/claims.ts";
 import { Datacenters } from "../../../../../../core/replication/replica/datacenters/datacenters.ts";
 import { settled } from "../../../../../support/settled.ts";
 import { A, B, effectOf, epochOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";
@@ -43,7 +42,8 @@ function setUp(replica = new TestReplica()) {
     isLast: true,
     hasAllKeys: false,
     timestamp: 1,
-    claims: [Claim.None],
+    claims: [0],
+    needsSweep: false,
   });
   /** Returns the effects that a heartbeat after `ms` logs. */
   function tick(ms = 0): string[] {
@@ -375,22 +375,6 @@ Deno.test("Datacenters.primaryChanged() counts entries as applied that were sent
 });
 
 // ---- What the log keeps
-Deno.test("Datacenters.changedSince() and settledSince() name this datacenter's keys, also of dropped entries", () => {
-  const { replica, datacenters } = setUp();
-  const entries = (suffix: number) => [`A1 SET a${suffix}`, "B1 SET theirs", `A1 SNAPSHOT s${suffix} A1:1`];
-  replica.add("A1 SET old", ...entries(1), ...entries(2));
-  replica.log.drop(4);
-  assertEquals([datacenters.changedSince(1), datacenters.changedSince(4)], [
-    new Set(["0:a1", "0:a2"]),
-    new Set(["0:a2"]),
-  ]);
-  assertEquals([...datacenters.settledSince(1)], ["0:s1", "0:s2"]);
-  replica.add("A1 FLUSHALL");
-  assertEquals(datacenters.changedSince(1), undefined);
-  replica.log.drop(4);
-  assertEquals([datacenters.changedSince(1), datacenters.changedSince(8)], [undefined, new Set()]);
-});
-
 Deno.test("Datacenters.watch() persists entries from well before a cut, until the other datacenter has them", () => {
   const { replica, datacenters } = setUp();
   const keptAfter = (ms: number) => {

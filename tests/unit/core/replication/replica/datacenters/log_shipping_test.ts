@@ -145,7 +145,6 @@ Deno.test("LogShipping.flush() sends values in place of dropped entries, once co
     ms: 0,
     streams: 1,
     exceedsLog: true,
-    lacksTimes: false,
     keysCopied: 2,
     keysLeft: 0,
   });

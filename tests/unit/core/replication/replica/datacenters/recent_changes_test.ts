@@ -10,7 +10,7 @@ import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid
 import { Rank } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
 import type { Snapshot } from "../../../../../../core/replication/replica/datacenters/snapshot_replay.ts";
 import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
-import { A, B, epochOf, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
+import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";
 import { noConditions } from "../../../../../support/no_conditions.ts";
 
 const replicaSet = { id: 1, replicas: [0], datacenter: 0, remote: [{ peer: 1, datacenter: 1 }] };
@@ -191,7 +191,7 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
     hasDropped: () => false,
     onMayBeEmptied() {},
     onConflict(name, rank) {
-      const doubt = { [Rank.Unknown]: "unknown", [Rank.Recovered]: "recovered" }[rank] ??
+      const doubt = { [Rank.Unknown]: "unknown" }[rank] ??
         `at ${rank / TIMESTAMPS_PER_MS}`;
       // A datacenter that doubts its value also finds the conflict.
       if (!events.values().some((event) => event.startsWith(`doubt ${name}`))) {
@@ -199,6 +199,10 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
       }
     },
     onUnnoticed: (name) => void events.add(`settle ${name}`),
+    onConcurrent(name) {
+      this.onConflict(name, Rank.Trusted);
+    },
+    onUnordered: (name) => void events.add(`settle ${name}`),
     onExpiredEarly: (name, datacenter) => void events.add(`restore ${name} from ${"ABC"[datacenter]}`),
     onAllDiffer: () => void events.add("all differ"),
     onSnapshot: (value, { epoch }) => void events.add(`${textOf(value)} from ${"ABC"[datacenterOf(epoch)]}`),
@@ -590,11 +594,10 @@ Deno.test("RecentChanges.merge() doesn't store a late increment twice", () => {
   assertStrictEquals(merged!.operations, merged!.effects);
 });
 
-Deno.test("RecentChanges.changesAfter() replays no change that an overwrite from a resync has replaced", () => {
+Deno.test("RecentChanges.changesAfter() replays no change that may precede those of a resync", () => {
   const { changes } = setUp(["A1 50 INCR k"]);
   const counts = [40, 60].map((ms) => {
-    const overwritten = { timestamp: ms * TIMESTAMPS_PER_MS, epoch: epochOf("B1") };
-    return changes.changesAfter("0:k", headOf(new VersionVector()), undefined, overwritten)?.length;
+    return changes.changesAfter("0:k", headOf(new VersionVector()), undefined, ms * TIMESTAMPS_PER_MS)?.length;
   });
   assertEquals(counts, [1, undefined]);
 });
@@ -613,7 +616,7 @@ const expirations: [name: string, logged: string[], events: string[]][] = [
   ]],
   ["accepts an expiration after the renewed time", ["B1 10 PEXPIREAT k 40", "A1 50 GONE k"], []],
   ["accepts an expiration after a local renewal", ["A1 10 PEXPIREAT k 90", "A1 50 GONE k"], []],
-  ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["doubt 0:k recovered"]],
+  ["settles a key with a lost write and a remote change", ["B1 10 INCR k", "A1 50 LOST k"], ["doubt 0:k unknown"]],
 ];
 for (const [name, logged, expected] of expirations) {
   Deno.test(`KeyIndex.advance() ${name}`, () => {

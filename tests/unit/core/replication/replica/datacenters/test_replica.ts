@@ -30,7 +30,6 @@ import type { LogReplicaSet } from "../../../../../../core/replication/cluster/l
 import { nameOf, toKeyName } from "../../../../../../core/replication/log/entry_log.ts";
 import { HybridClock, TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import { LogMemory } from "../../../../../../core/replication/log/log_memory.ts";
-import { changesAllKeys, changesOf, namesOf } from "../../../../../../core/replication/log/merge.ts";
 import { StoredLog } from "../../../../../../core/replication/log/stored_log.ts";
 import { VersionVector } from "../../../../../../core/replication/log/version_vector.ts";
 import type { Message } from "../../../../../../core/replication/messages/messages.ts";
@@ -71,6 +70,7 @@ export function effectOf(text: string): Effect {
   );
   const effects: Record<string, () => Effect> = {
     SET: () => of(EffectKind.Overwrite),
+    DEL: () => of(EffectKind.Overwrite),
     MSET: () => of(EffectKind.Overwrite, [], [key, ...rest]),
     INCR: () => of(EffectKind.Commutative),
     SADD: () => of(EffectKind.Commutative, ["set"]),
@@ -183,6 +183,7 @@ class TestNode {
     this.keys = {
       existsCommand: ({ key }: KeyName) => command(`EXISTS ${key}`),
       deleteCommand: ({ key }: KeyName) => command(`GONE ${key}`),
+      deletionOf: ({ key }: KeyName) => effectOf(`DEL ${key}`),
       scan(_replicaSet: number, cursor: string | undefined) {
         const next = Number(cursor ?? 0) + 1;
         return {
@@ -224,8 +225,6 @@ export class TestReplica {
   replicated = Infinity;
   readonly primary;
   readonly catchUp = { merge: (entries: readonly Entry[]) => entries };
-  /** All entries, including those that the log has dropped. */
-  readonly history: Entry[] = [];
   readonly sent: { readonly peer: number; readonly message: Message }[] = [];
   readonly statusesSent: number[] = [];
   flushes = 0;
@@ -287,7 +286,6 @@ export class TestReplica {
     };
   };
   append(entry: Entry): void {
-    this.history.push(entry);
     this.log.append(entry);
   }
   add(...texts: readonly string[]): void {
@@ -302,17 +300,10 @@ export class TestReplica {
     this.node.timestamps.refresh();
   }
 
-  /** What a resync needs to know of the changed keys, taken from `history`. */
+  /** What a resync needs of the other parts. */
   resyncParts(): CopyingReplica["datacenters"] {
-    const ownSince = (position: number) => this.history.slice(position).filter(({ id }) => this.isOwn(id.epoch));
     this.log.isOwn = this.isOwn;
     this.log.sharedWithOthers = () => 0;
-    return {
-      changedSince(position) {
-        const changes = ownSince(position).flatMap(changesOf);
-        return changes.some(changesAllKeys) ? undefined : new Set(changes.flatMap(namesOf));
-      },
-      settledSince: (position) => ownSince(position).flatMap(snapshotsOf).flatMap(namesOf),
-    };
+    return { isFilled: true, conflicts: { lacksValues: false } };
   }
 }
