@@ -1,6 +1,6 @@
 /** The later commands for streams keep the entries that another datacenter adds at the same time. */
 import { assertEquals } from "@std/assert";
-import { SKEW_MS } from "../../core/replication/replica/datacenters/key_index.ts";
+import { PRODUCER_MS } from "../../core/replication/replica/datacenters/append_orders.ts";
 import { commandsFor, forms, STREAM, streamWrites, valuesOf } from "../support/examples/later_streams.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
 
@@ -16,7 +16,7 @@ for (const [name, form] of Object.entries(forms)) {
     );
     for (const { key } of cases) await clients[0]!.pipeline(commandsFor(key, STREAM));
     // Either datacenter may then add entries.
-    await cluster.clock.run(SKEW_MS);
+    await cluster.clock.run(PRODUCER_MS);
     for (const node of [0, 1, 2, 3]) cluster.cut(node, 4);
     for (const { key, side, write: [line] } of cases) {
       await clients[1 - side]!.call("XADD", key, "*", "n", "x");

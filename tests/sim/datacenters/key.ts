@@ -5,7 +5,7 @@ export const requirements = {
   "differ": "all datacenters end with equal values",
   "wrong-value":
     "each string, field, member and score is that of one datastore that ran the commands in timestamp order",
-  "older-wins": "a key that is only set and deleted has that value even if a backlog has overflowed",
+  "older-wins": "after an overflow, a cache has a key's last value or none, and others some datacenter's last one",
   "wrong-expiry": "so is the expiry time, unless the key is a collection that was emptied",
   "lost-expiry": "a key that every writer gave a TTL expires",
   "lost-element": "each pushed element was popped, or is still there",

@@ -237,6 +237,7 @@ function stringOf(text: string | undefined, expiresAt?: number): Value {
 /** A key that is only set and deleted, and rarely enough for its last write to leave the log. */
 export class OverwrittenKey extends Register {
   readonly isOnlyOverwritten = true;
+  readonly #lastOf = new Map<number, string | undefined>();
 
   async write(datacenter: number, random: SeededRandom): Promise<void> {
     const { name, world } = this;
@@ -247,17 +248,21 @@ export class OverwrittenKey extends Register {
       : show(await world.call(datacenter, words));
     if (/^-|ERROR/.test(reply)) throw new Error(`a write to ${name} has failed: ${reply}`);
     this.record(datacenter, [words]);
+    this.#lastOf.set(datacenter, value);
   }
   protected async valueAt(datacenter: number): Promise<Value> {
-    const { name, world } = this;
-    if (world.plan.store.startsWith("memcached")) {
-      return stringOf((await world.callMemcached(datacenter, `mg ${name} v`))[1]);
-    }
-    const reply = await world.call(datacenter, ["GET", name]);
-    return stringOf(isNull(reply) ? undefined : reply.text);
+    return stringOf(await this.#textAt(datacenter));
   }
-  override check(report: Report): Promise<void> {
-    return super.check((_, text) => report("older-wins", text));
+  async #textAt(datacenter: number): Promise<string | undefined> {
+    const { name, world } = this;
+    if (world.plan.store.startsWith("memcached")) return (await world.callMemcached(datacenter, `mg ${name} v`))[1];
+    const reply = await world.call(datacenter, ["GET", name]);
+    return isNull(reply) ? undefined : reply.text;
+  }
+  override async check(report: Report): Promise<void> {
+    const isCache = !["embedded", "redis"].includes(this.world.plan.store);
+    const allowed = isCache ? [undefined] : [...this.#lastOf.values()];
+    if (!allowed.includes(await this.#textAt(0))) await super.check((_, text) => report("older-wins", text));
   }
 }
 

@@ -34,6 +34,37 @@ export class Queue implements Key {
   }
 }
 
+/** A long list that grows at both ends, and whose first elements are removed. Its conflicts are mostly sorted. */
+export class Feed implements Key {
+  readonly #elements = new Set(["old0", "old1", "old2", "old3", "old4", "stays"]);
+  #count = 0;
+
+  constructor(readonly name: string, readonly world: Datacenters) {}
+
+  async begin(): Promise<void> {
+    await this.world.call(0, ["RPUSH", this.name, ...this.#elements]);
+  }
+  async write(datacenter: number, random: SeededRandom): Promise<void> {
+    if (random.below(6) === 0) {
+      const old = `old${random.below(5)}`;
+      this.#elements.delete(old);
+      return void await this.world.call(datacenter, ["LREM", this.name, 1, old]);
+    }
+    const added = Array.from({ length: 1 + random.below(2) }, () => `new${this.#count++}`);
+    for (const element of added) this.#elements.add(element);
+    await this.world.call(datacenter, [random.below(3) === 0 ? "LPUSH" : "RPUSH", this.name, ...added]);
+  }
+  async read(datacenter: number): Promise<string> {
+    return show(await this.world.call(datacenter, ["LRANGE", this.name, 0, -1]));
+  }
+  async check(report: Report): Promise<void> {
+    const found = (await this.read(0)).slice(1, -1).split(" ");
+    const lost = this.#elements.difference(new Set(found));
+    if (lost.size > 0) report("lost-element", `${this.name} lacks ${[...lost]}`);
+    else if (found.length > this.#elements.size) report("extra-element", `${this.name} is ${found}`);
+  }
+}
+
 /** A stream with one consumer group, whose consumers are in all datacenters. */
 export class Stream implements Key {
   #added = 0;

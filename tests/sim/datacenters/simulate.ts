@@ -7,7 +7,7 @@ import { jumpClocks } from "../../support/wrong_clocks.ts";
 import type { Key, Report, Requirement } from "./key.ts";
 import type { Plan } from "./plan.ts";
 import { conditionalFamilyNames, familyNames, MemcachedRegister, OverwrittenKey, RedisRegister } from "./registers.ts";
-import { OrderedItem, OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
+import { Feed, OrderedItem, OrderedKey, Queue, RateLimiter, Stream } from "./sequences.ts";
 import { Datacenters } from "./world.ts";
 
 export interface Violation {
@@ -59,6 +59,7 @@ function mergedKeysOf(world: Datacenters): Key[] {
     ),
     ...Object.entries(UNDECIDED_WRITES).map(([name, writes]) => new OrderedKey(name, world, writes)),
     ...[0, 1].map((i) => new Queue(`queue${i}`, world)),
+    ...[0, 1].map((i) => new Feed(`feed${i}`, world)),
     ...[300, 2500].map((ms) => new RateLimiter(`limiter${ms}`, world, ms)),
     ...[2500, 600_000].map((ms) => new RateLimiter(`reset${ms}`, world, ms, true)),
     new Stream("orders", world, 0),

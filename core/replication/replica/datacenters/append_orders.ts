@@ -19,15 +19,17 @@ import type { Entry } from "../../../effects/log_entry.ts";
 import type { PartCodec } from "../../../effects/parts.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { toKeyName } from "../../log/entry_log.ts";
-import { wallTimeOf } from "../../log/hybrid_clock.ts";
+import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
 import { namesOf, versionOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import type { VersionVector } from "../../log/version_vector.ts";
-import { type KeyIndex, SKEW, SKEW_MS } from "./key_index.ts";
+import type { KeyIndex } from "./key_index.ts";
 import { adoptedIn, isRequest } from "./ranks.ts";
 
 const SNAPSHOTS_MAX = 8;
+/** A datacenter stays a stream's producer for this long after its last addition. */
+export const PRODUCER_MS = 5000;
 
 interface Snapshot {
   readonly id: EntryId;
@@ -116,7 +118,7 @@ export class AppendOrder {
   hasOtherProducer(datacenter: number, since: number): boolean {
     const own = this.#appends.get(datacenter)?.time.timestamp ?? -Infinity;
     return this.#appends.entries().some(([other, { time: { timestamp } }]) => {
-      const yields = other > datacenter && own > timestamp - SKEW;
+      const yields = other > datacenter && own > timestamp - PRODUCER_MS * TIMESTAMPS_PER_MS;
       return other !== datacenter && wallTimeOf(timestamp) > since && !yields;
     });
   }
@@ -151,13 +153,13 @@ export class AppendOrders {
     const changes = this.index.pinned(name);
     return changes && this.#orders.get(changes);
   }
-  /** True if another datacenter has added to the key's current value within `SKEW_MS`. */
+  /** True if another datacenter has added to the key's current value within `PRODUCER_MS`. */
   hasOtherProducer(name: string, datacenter: number, wallMs: number): boolean {
     if (this.find(name) === undefined) return false;
     const { index } = this;
     if (!index.isBehind) index.advance();
     const replaced = newer(index.get(name)?.overwritten ?? NEVER, index.flushes.of(toKeyName(name).database));
-    const since = Math.max(wallTimeOf(replaced.timestamp), wallMs - SKEW_MS);
+    const since = Math.max(wallTimeOf(replaced.timestamp), wallMs - PRODUCER_MS);
     return this.find(name)?.hasOtherProducer(datacenter, since) === true;
   }
   /** Returns the order of a key's logged entries, and of the entries `unlogged`. */

@@ -37,6 +37,7 @@ function merge(
     onAllDiffer() {},
     receivedFrom: () => new VersionVector(known),
     onConflict: (name) => void (conflicts.includes(name) || conflicts.push(name)),
+    onConcurrent: (name) => void (conflicts.includes(name) || conflicts.push(name)),
     onSnapshot() {},
     onMayBeEmptied() {},
     hasDropped: () => false,
