@@ -39,7 +39,7 @@ testOrdered(
       expected[step % 5 === 0 ? "unshift" : "push"](element);
     }
     await cluster.clock.run(8000);
-    assertEquals(await cluster.engines("LRANGE", "feed", 0, -1), Array(3).fill(`[${expected.join(" ")}]`));
+    assertEquals(await cluster.engines("LRANGE", "feed", "0", "-1"), Array(3).fill(`[${expected.join(" ")}]`));
     assertEquals(await cluster.engines("EXPIRETIME", "feed"), Array(3).fill("4000000000"));
     assertEquals(countValues(cluster), 0);
   },
@@ -54,7 +54,7 @@ testOrdered("snapshots of a list end although datacenters keep pushing to it", a
     clients[step % 2]!.send([step === 10 ? ["LSET", "feed", 0, "c"] : ["RPUSH", "feed", step]]);
   }
   await cluster.clock.run(8000);
-  const [here, there] = await cluster.engines("LRANGE", "feed", 0, -1);
+  const [here, there] = await cluster.engines("LRANGE", "feed", "0", "-1");
   assertEquals([here, here!.split(" ").length], [there, 801]);
   assert([1, 2, 3].includes(countValues(cluster)), `${countValues(cluster)} snapshots`);
 });

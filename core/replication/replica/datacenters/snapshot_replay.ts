@@ -17,6 +17,7 @@ import { mayBeRepeated } from "./repeated_requests.ts";
 /** Replaying more entries than this would stall the primary. */
 const REPLAYED_MAX = 20_000;
 const DELETIONS_SEARCHED = 16;
+const LIST_KINDS: readonly EffectKind[] = [EffectKind.Add, EffectKind.Remove];
 
 export interface Snapshot extends SnapshotHead {
   readonly value: Effect;
@@ -95,7 +96,9 @@ export function changesAfter(
       }
       // The entries of one datacenter arrive at the sender in the same order.
       if (role === "append" && (producer ??= writer) !== writer) return undefined;
-      const merged = isNewer(newest, time) ? history.merge(change, time, entriesAt) : undefined;
+      // Pushes and pops follow those that the snapshot includes, as at its sender (reordered_keys.ts).
+      const isOfList = change.change === undefined && LIST_KINDS.includes(change.effect.kind);
+      const merged = isNewer(newest, time) && !isOfList ? history.merge(change, time, entriesAt) : undefined;
       if (merged?.isConflict) return undefined;
       if (role === "append" && orders.of(name).hasOtherSource(writer)) {
         if (merged !== undefined && merged.operations.length > 1) return undefined;
