@@ -32,6 +32,8 @@ export class Cluster {
   /** For each datacenter, its logs of all replica sets. */
   readonly replicaSets: readonly (readonly LogReplicaSet[])[];
   readonly nodes = new Map<number, SimNode>();
+  /** True once a node has requested a repair between the datacenters. */
+  awaitsRepair = false;
   readonly #seed: number;
   readonly #datastores = new Map<number, DatastoreProcess>();
 
@@ -115,6 +117,7 @@ export class Cluster {
         hasReadLeases,
         clock,
         syncMs: () => this.#syncMs(id),
+        onMayDiffer: (_, cause) => void (this.awaitsRepair ||= cause !== undefined),
       });
       this.nodes.set(id, node);
       return node;

@@ -14,7 +14,7 @@ import type { LogCoordinator } from "../../../core/replication/requests/log_coor
 import { RunningLogs } from "../../../core/replication/running/running_logs.ts";
 import type { Flushable } from "../../../core/system/clock.ts";
 import { MemoryArchive } from "../../support/memory_archive.ts";
-import { type Command, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
+import { type Command, copyOf, keysOfEffect, lateForm, readReply, type Reply, toClientCommand } from "./data.ts";
 import { type DatastoreProcess, isFull, type LogStorage, SimDatastore } from "./datastore.ts";
 import type { Network, Process } from "./network.ts";
 import { type ClockOptions, NodeClock } from "./node_clock.ts";
@@ -68,6 +68,7 @@ export interface NodeOptions {
   readonly clock: ClockOptions;
   /** The time of the next fsync. */
   syncMs(): number;
+  onMayDiffer(reason: string, cause?: string): void;
 }
 
 /** Longest time that a report of an expired key takes. */
@@ -126,7 +127,9 @@ export class SimNode implements Process<Packet> {
           };
         },
         existsCommand: ({ key }) => ({ ...toClientCommand({ name: "exists", key }), kind: CommandKind.Read }),
+        deletionOf: ({ key }) => copyOf(new Map(), key),
       },
+      onMayDiffer: options.onMayDiffer,
       protocol: {
         isError: () => false,
         isFull: ({ bytes, start, end }) => isFull(bytes.subarray(start, end)),

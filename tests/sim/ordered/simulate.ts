@@ -7,6 +7,7 @@ import { Cluster } from "./cluster.ts";
 import { Faults } from "./faults.ts";
 import { Leases } from "./leases.ts";
 import { startReaders } from "./readers.ts";
+import { repairDatacenters } from "./repair.ts";
 import { startResets } from "./resets.ts";
 import { type Settings, settingsOf } from "./settings.ts";
 import { Streams } from "./streams.ts";
@@ -15,6 +16,8 @@ import { LAST_REQUEST, Workload } from "./workload.ts";
 
 const REPLICA_SETS = [0, 1];
 const END = 15000;
+/** A requested repair runs at this time, after the usual settling. */
+const REPAIR_AT = 11000;
 const VIOLATIONS_MAX = 20;
 /** So that most runs with several datacenters have more. */
 const EPOCHS_MAX = 10;
@@ -90,6 +93,10 @@ export function simulate(seed: number, options: RunOptions = {}): Result {
     const areEqual = () => REPLICA_SETS.every((id) => findDifference(cluster, id) === undefined);
     while (network.now < END) {
       network.clock.advance(100);
+      if (cluster.awaitsRepair && network.now >= REPAIR_AT) {
+        cluster.awaitsRepair = false;
+        for (const id of REPLICA_SETS) repairDatacenters(cluster, id);
+      }
       if (!areEqual()) equalAfter = Infinity;
       else if (equalAfter === Infinity) equalAfter = network.now - repairedAt;
       // They stay equal for a while.
