@@ -33,8 +33,10 @@ export interface CopyCase {
   readonly home: "here" | "away" | undefined;
   readonly here: Change;
   readonly there: Change;
-  /** True if this log has all the changes that the value lacks. */
+  /** True if this log has all of this datacenter's changes that the value lacks. */
   readonly canReplay: boolean;
+  /** True if the value may lack a third datacenter's changes that this log can't replay. */
+  readonly lacksThird: boolean;
   readonly isCache: boolean;
   /** True if this datacenter sorts before the sender. */
   readonly isFirst: boolean;
@@ -43,9 +45,10 @@ export interface CopyCase {
 /** `drop` deletes the key in all datacenters. */
 export type Verdict = "adopt" | "keep" | "drop";
 
-export function judgeCopy({ home, here, there, canReplay, isCache, isFirst }: CopyCase): Verdict {
-  if (home !== undefined) return home === "here" ? "keep" : "adopt";
-  if (here === Change.None) return "adopt";
+export function judgeCopy({ home, here, there, canReplay, lacksThird, isCache, isFirst }: CopyCase): Verdict {
+  if (home === "here") return "keep";
+  if (there === Change.None && lacksThird) return "keep";
+  if (home === "away" || here === Change.None) return "adopt";
   if (there === Change.None) return canReplay ? "adopt" : "keep";
   // The order of a lost change isn't known, and a cache must not return a value that was replaced.
   if (isCache) return canReplay && there === Change.Logged ? "adopt" : "drop";

@@ -14,6 +14,8 @@ const rows: [here: Change, there: Change, facts: Partial<CopyCase>, verdict: Ver
   [None, Lost, { home: "here" }, "keep"],
   [Lost, None, { home: "away", ...lost }, "adopt"],
   [None, None, {}, "adopt"],
+  [None, None, { lacksThird: true }, "keep"],
+  [None, Logged, { lacksThird: true }, "adopt"],
   [None, Unknown, cache, "adopt"],
   [Logged, None, {}, "adopt"],
   [Logged, Lost, {}, "adopt"],
@@ -33,7 +35,16 @@ const rows: [here: Change, there: Change, facts: Partial<CopyCase>, verdict: Ver
 
 Deno.test("judgeCopy() adopts a value unless that loses a change", () => {
   for (const [here, there, facts, verdict] of rows) {
-    const all = { home: undefined, canReplay: true, isCache: false, isFirst: false, here, there, ...facts };
+    const all = {
+      home: undefined,
+      canReplay: true,
+      lacksThird: false,
+      isCache: false,
+      isFirst: false,
+      here,
+      there,
+      ...facts,
+    };
     assertEquals(judgeCopy(all), verdict, JSON.stringify(all));
   }
 });
@@ -41,7 +52,7 @@ Deno.test("judgeCopy() adopts a value unless that loses a change", () => {
 Deno.test("judgeCopy() keeps exactly one of two values whose datacenters have both lost entries", () => {
   for (const here of [Unknown, Perhaps, Likely, Logged, Lost]) {
     for (const there of [Unknown, Perhaps, Likely, Logged, Lost]) {
-      const facts = { home: undefined, canReplay: false, isCache: false };
+      const facts = { home: undefined, canReplay: false, lacksThird: false, isCache: false };
       const first = judgeCopy({ ...facts, here, there, isFirst: true });
       const second = judgeCopy({ ...facts, here: there, there: here, isFirst: false });
       assertEquals([first, second].sort(), ["adopt", "keep"]);
