@@ -273,6 +273,7 @@ export class RandomMessages {
         overflowBytes: this.integer(),
       })),
       counts: this.optional(() => this.list(() => this.integer())),
+      accepted: this.optional(() => this.integer()),
     }),
     evict: () => ({
       type: "evict",

@@ -189,6 +189,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     room: added(integer),
     memory: added(struct<MemoryStatus>({ evictsAt: integer, shardBytes: integer, overflowBytes: integer })),
     counts: added(list(integer)),
+    accepted: added(integer),
   },
   request: attempt,
   read: { id: requestId, attempt: integer, after: optional(entryId), command: clientCommand },

@@ -240,6 +240,8 @@ export type Message =
     readonly memory?: MemoryStatus | undefined;
     /** What the sender has heard of each replica (replica/follower/witnesses.ts). Undefined without a data file. */
     readonly counts?: readonly number[] | undefined;
+    /** The writes that its backlog has room for (`Accepted`). Undefined if that is all. */
+    readonly accepted?: number | undefined;
   }
   | RequestAttempt & { readonly type: "request" }
   /**

@@ -210,8 +210,9 @@ export class LogReplica implements SharedReplica {
     const primary = this.isPrimary ? { epoch, isDegraded, isConsistent, epochs } : undefined;
     const isUnfit = this.#wasReportedUnfit = this.isUnfit;
     const memory = this.memory?.status;
+    const backlog = this.node.accepted > 0 && { accepted: this.node.accepted };
     const [room, counts] = [this.room.reported, this.witnesses.reported];
-    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room, memory, counts });
+    this.send(peer, { type: "status", promised, canVote, primary, isUnfit, room, memory, counts, ...backlog });
   }
 
   noteFull(): void {

@@ -84,6 +84,10 @@ export class ReplicaStatuses {
   roomOf(peer: number): number {
     return this.#statuses.get(peer)?.room ?? Infinity;
   }
+  /** The writes to merged keys that the peer's backlog has room for. */
+  acceptedBy(peer: number): number {
+    return this.#statuses.get(peer)?.accepted ?? 0;
+  }
   /** True if the peer has reported that it is a primary which was elected without a majority. */
   isDegraded(peer: number | undefined): boolean {
     return this.#statuses.get(peer ?? -1)?.primary?.isDegraded === true;

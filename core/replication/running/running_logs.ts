@@ -283,6 +283,7 @@ export class RunningLogs implements Flushable {
     for (const coordinator of this.table.withRemote()) if (!coordinator.isFrozen) coordinator.resend(isDown);
     for (const replica of this.table.replicas) if (!replica.coordinator.isFrozen) replica.tick();
     this.node.accepted = this.backlogs.tick();
+    for (const { room } of this.table.replicas) room.updateAccepted();
     // A guest's primary would evict the keys of another datacenter.
     this.node.datastoreMemory?.postponeEvictions(this.node.eviction?.isGuest === true);
     if (this.node.datastoreMemory?.relieve()) this.#options.tick.schedule(this);

@@ -17,3 +17,7 @@ Deno.test("the later expiry time wins although a node in front of Redis was kill
   const plan = { nodes: { eu: 1, us: 1 }, store: "redis", bytesPerSecond: 1e6, load: "sessions" } as const;
   assertEquals(await simulate({ ...plan, faults: ["kill"] }, 2), []);
 });
+
+Deno.test("a primary refuses increments when the backlogs of fuller followers have no room for them", async () => {
+  assertEquals(await simulate(generate(1060), 1060), []);
+});

@@ -48,7 +48,7 @@ export interface SharedReplica {
    * On the primary: the bytes that still fit on a majority's disks, for local writes and for those of other
    * datacenters.
    */
-  readonly room: { readonly ofMajority: number; readonly forDatacenters: number };
+  readonly room: { readonly ofMajority: number; readonly forDatacenters: number; readonly accepted: number };
   readonly known: KnownPrimary;
   readonly coordinator: ReplicaCoordinator;
   readonly role: Role;
@@ -88,6 +88,7 @@ export interface ReplicaCoordinator {
   readonly statuses: {
     readonly isRoomLimited: boolean;
     roomOf(peer: number): number;
+    acceptedBy(peer: number): number;
     canVote(peer: number): boolean;
     isFit(peer: number): boolean;
     hasResigned(peer: number): boolean;

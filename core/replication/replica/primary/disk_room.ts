@@ -6,6 +6,7 @@
  * fits on a majority. A full replica that isn't needed for the majority falls behind, as if it were down.
  */
 import type { ReplicaDisk } from "../../../effects/replica_datastore.ts";
+import { Accepted } from "../../log/backlog_pressure.ts";
 import type { Followers } from "./followers.ts";
 import type { SharedReplica } from "../base/shared.ts";
 
@@ -26,6 +27,9 @@ interface Owner extends SharedReplica {
 export class DiskRoom {
   /** The free bytes last reported to the other replicas; undefined if there is plenty of space. */
   reported: number | undefined;
+  /** The writes to merged keys for which the backlogs of this replica and of a majority have room. */
+  accepted: Accepted = Accepted.All;
+  #reportedAccepted: Accepted = Accepted.All;
   readonly #replica: Owner;
   readonly #disk: ReplicaDisk | undefined;
   /** The size of the log at which a majority is out of room; NaN until it is needed in this tick. */
@@ -50,6 +54,14 @@ export class DiskRoom {
     return this.#disk?.dataBytes;
   }
 
+  /** To be called when the node's `accepted` may have changed. */
+  updateAccepted(): void {
+    const { peers, majority, node, coordinator: { statuses } } = this.#replica;
+    const others = peers.filter((peer) => !node.isDown(peer)).map((peer) => statuses.acceptedBy(peer)).sort();
+    this.accepted = Math.max(node.accepted, others[majority - 2] ?? Accepted.All) as Accepted;
+    if (this.#reportedAccepted !== node.accepted) this.#replica.votesChanged();
+    this.#reportedAccepted = node.accepted;
+  }
   /** To be called at the end of each tick, and every heartbeat interval. */
   update(): void {
     this.#logBytesMax = NaN;
