@@ -315,6 +315,8 @@ export function marksExpired(kind: EffectKind, element: string): boolean {
 export const EVICTED = "evicted";
 /** The first element of an `Exact` effect that requests a snapshot (replication/replica/datacenters/ranks.ts). */
 export const SNAPSHOT_REQUEST = "?";
+/** The element of an operation that is only the last part of a value (replication/replica/datacenters/large_snapshots.ts). */
+export const STAGED = "~";
 
 export function asEvicted(effect: Effect): Effect {
   return { ...effect, kind: EffectKind.Exact, elements: [EVICTED] };

@@ -24,7 +24,7 @@
  */
 import { BinaryError, BinaryReader, flag, integer, latin1 } from "../lib/binary_codec.ts";
 import { type ByteRange, ByteWriter, decodeLatin1, NO_BYTES, VIEWED_BYTES_MIN } from "../lib/bytes.ts";
-import { type Effect, EffectKind, EVICTED, type KeyName, marksExpired, SNAPSHOT_REQUEST } from "./effect.ts";
+import { type Effect, EffectKind, EVICTED, type KeyName, marksExpired, SNAPSHOT_REQUEST, STAGED } from "./effect.ts";
 import { effect } from "./log_codec.ts";
 import type { KeyList, Request } from "../pipeline/request.ts";
 
@@ -347,4 +347,8 @@ export function isShipped({ kind, hasElements, firstElement }: EffectList): bool
   if (!hasElements) return kind !== EffectKind.Exact;
   if (kind === EffectKind.Exact) return firstElement !== EVICTED && firstElement !== SNAPSHOT_REQUEST;
   return !marksExpired(kind, firstElement);
+}
+/** For the list's current effect: true for the last part of a value whose other parts were stored aside. */
+export function isStaged({ kind, hasElements, firstElement }: EffectList): boolean {
+  return kind === EffectKind.Exact && hasElements && firstElement === STAGED;
 }

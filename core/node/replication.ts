@@ -119,7 +119,8 @@ export function createReplication(
   const mayLogConditions = () => owner.logs.version.allows(Feature.Conditions);
   const mayBackdate = () => owner.logs.version.allows(Feature.TransactionStamps);
   const mayCompact = () => owner.logs.version.allows(Feature.CompactBacklogs);
-  const formats = { mayDropReplies, mayLogConditions, mayBackdate, mayCompact };
+  const mayStageSnapshots = () => owner.logs.version.allows(Feature.StagedSnapshots);
+  const formats = { mayDropReplies, mayLogConditions, mayBackdate, mayCompact, mayStageSnapshots };
   return new Replication({ offersLog, ...ring, copyRate, timings, leases, ...formats, sizes, requestBytesMax }, {
     ...parts,
     logger,

@@ -48,6 +48,8 @@ export interface ReplicationOptions {
   /** See `LogNode`. True by default. */
   readonly mayDropReplies?: () => boolean;
   readonly mayBackdate?: () => boolean;
+  /** `Feature.StagedSnapshots` is allowed. True by default. */
+  readonly mayStageSnapshots?: () => boolean;
   readonly mayCompact?: () => boolean;
   /** True if `Feature.Conditions` is allowed, as it is by default. */
   readonly mayLogConditions?: () => boolean;

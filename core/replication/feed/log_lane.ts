@@ -1,6 +1,6 @@
 /** The entries that a feed has read from one log, and not yet passed on. */
-import type { FeedCodec, LogPrefix } from "../../contracts/change_feed.ts";
-import { EffectList } from "../../effects/effect_list.ts";
+import { type FeedCodec, FeedGap, type LogPrefix } from "../../contracts/change_feed.ts";
+import { EffectList, isStaged } from "../../effects/effect_list.ts";
 import { addOperations, endOfEntry, timestampOf } from "../../effects/entry_codec.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { Deque } from "../../lib/deque.ts";
@@ -106,6 +106,7 @@ export class LogLane {
   #classify(change: Change, codec: FeedCodec): void {
     for (const effects = change.read(this.effects); effects.next();) {
       if (effects.database === LOCKS_DATABASE) change.step ??= stepOf(codec.readRecord(effects));
+      else if (isStaged(effects)) throw new FeedGap("a large collection has taken the value of another datacenter");
       else if (!effects.hasKeys) {
         const flush = codec.describeFlush(effects);
         if (flush !== undefined) change.flushes = change.flushes === undefined ? flush : `${change.flushes}, ${flush}`;

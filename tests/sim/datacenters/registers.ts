@@ -260,7 +260,7 @@ export class OverwrittenKey extends Register {
     return isNull(reply) ? undefined : reply.text;
   }
   override async check(report: Report): Promise<void> {
-    const isCache = !["embedded", "redis"].includes(this.world.plan.store);
+    const isCache = ["file", "memcached-server"].includes(this.world.plan.store);
     const allowed = isCache ? [undefined] : [...this.#lastOf.values()];
     if (!allowed.includes(await this.#textAt(0))) await super.check((_, text) => report("older-wins", text));
   }

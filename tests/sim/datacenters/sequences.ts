@@ -39,12 +39,18 @@ export class Feed implements Key {
   readonly #elements = new Set(["old0", "old1", "old2", "old3", "old4", "stays"]);
   #count = 0;
 
-  constructor(readonly name: string, readonly world: Datacenters) {}
+  /** One that `isLarge` also gets changes that need snapshots, which a data file makes travel in parts. */
+  constructor(readonly name: string, readonly world: Datacenters, readonly isLarge: boolean) {
+    for (let i = 0; isLarge && i < 300; i++) this.#elements.add(`p${i}`);
+  }
 
   async begin(): Promise<void> {
     await this.world.call(0, ["RPUSH", this.name, ...this.#elements]);
   }
   async write(datacenter: number, random: SeededRandom): Promise<void> {
+    if (this.isLarge && random.below(4) === 0) {
+      return void await this.world.call(datacenter, ["LTRIM", this.name, 0, -1]);
+    }
     if (random.below(6) === 0) {
       const old = `old${random.below(5)}`;
       this.#elements.delete(old);

@@ -59,7 +59,7 @@ function mergedKeysOf(world: Datacenters): Key[] {
     ),
     ...Object.entries(UNDECIDED_WRITES).map(([name, writes]) => new OrderedKey(name, world, writes)),
     ...[0, 1].map((i) => new Queue(`queue${i}`, world)),
-    ...[0, 1].map((i) => new Feed(`feed${i}`, world)),
+    ...[0, 1].map((i) => new Feed(`feed${i}`, world, i === 1 && store === "file")),
     ...[300, 2500].map((ms) => new RateLimiter(`limiter${ms}`, world, ms)),
     ...[2500, 600_000].map((ms) => new RateLimiter(`reset${ms}`, world, ms, true)),
     new Stream("orders", world, 0),

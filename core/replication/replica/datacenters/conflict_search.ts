@@ -12,7 +12,7 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
 import { isOrdered, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import { adoptedIn, isRequest, Rank, readRequest, remindedIn } from "./ranks.ts";
+import { adoptedIn, isRequest, partIndexOf, Rank, readRequest, remindedIn } from "./ranks.ts";
 import { FoundKeys, SettledKeys } from "./searched_keys.ts";
 
 /** The most entries that are searched per heartbeat interval, and the time limit: entries can be large. */
@@ -122,7 +122,9 @@ export class ConflictSearch {
       if (!this.#settled.has(name)) return this.#findings.missed(name, effect, entry.id);
       return void this.#settled.set(name, false);
     }
-    if (this.#settled.has(name) || (adoptedIn(effect) ?? remindedIn(effect)) !== undefined) return;
+    if (this.#settled.has(name) || (adoptedIn(effect) ?? remindedIn(effect) ?? partIndexOf(effect)) !== undefined) {
+      return;
+    }
     if (!isOwn) return this.#findings.requested(effect, datacenter);
     const { rank, asked } = readRequest(effect);
     if (rank === Rank.Expired && asked !== undefined) this.#findings.expiredEarly(name, asked);

@@ -20,11 +20,11 @@ function weightOf({ keyspace: { records }, encodings }: Dataset, id: number): nu
 }
 
 /** True if the value of a key should be read in steps. */
-export function isLarge(dataset: Dataset, id: number): boolean {
+export function isLarge(dataset: Dataset, id: number, units = LARGE_UNITS): boolean {
   const { records, types, readers } = dataset.keyspace;
   const type = records.typeOf(id);
   if (types[type] === undefined || type === KeyType.Array || records.sizeOf(id) < ELEMENTS_MIN) return false;
-  return weightOf(dataset, id) > LARGE_UNITS * readers.unitBytes;
+  return weightOf(dataset, id) > units * readers.unitBytes;
 }
 
 export abstract class SteppedReader implements ValueReader, Disposable {
