@@ -85,3 +85,19 @@ Deno.test("a datacenter that can't assemble parts gets a large hash in one piece
   assertEquals([partsAt(cluster, 0), replicaAt(cluster, 1).datacenters.unsettledKeys], [0, 0]);
   assertEquals(await cluster.engines("HGET", "scores", "f0"), ["1.5", "1.5"]);
 });
+
+Deno.test("a resync leaves a large hash to a snapshot in parts, which has the changes of both sides", async () => {
+  const small = { heapLimitBytes: 800_000, archiveBytes: 0, splitsOnceIn: 1000 };
+  const options = { delayMs: 1, hasDisks: true, ...small, conf: { replication: "ordered" } } as const;
+  await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], options);
+  await cluster.ready();
+  await cluster.call(1, "HSET", "scores", ...Array.from({ length: 300 }, (_, i) => [`f${i}`, 1]).flat());
+  await cluster.clock.run(1000);
+  cluster.cut(0, 1);
+  for (const node of [0, 1]) await cluster.call(node, "HINCRBY", "scores", "f0", 1);
+  for (let i = 0; i < 40; i++) await cluster.call(1, "SET", "filler", "x".repeat(5000));
+  cluster.heal(0, 1);
+  await cluster.clock.run(8000);
+  assertEquals(await cluster.engines("HMGET", "scores", "f0", "f299"), ["[3 1]", "[3 1]"]);
+  assert(partsAt(cluster, 0) > 3);
+});

@@ -27,7 +27,7 @@ import { Reading } from "../base/local_reads.ts";
 import type { SharedReplica } from "../base/shared.ts";
 
 export interface LackingReplica extends Pick<SharedReplica, "node" | "datastore" | "replicaSet"> {
-  readonly datacenters: { readonly conflicts: { fetch(name: string, value: "missing" | "recreated"): boolean } };
+  readonly datacenters: { readonly conflicts: { fetch(name: string, value: "missing" | "incomplete"): boolean } };
 }
 
 const NO_NAMES: readonly string[] = [];
@@ -121,7 +121,7 @@ export class EvictedKeys {
   }
   /** To be called when the command is logged. */
   complete(names: readonly string[]): void {
-    for (const name of names) this.#replica.datacenters.conflicts.fetch(name, "recreated");
+    for (const name of names) this.#replica.datacenters.conflicts.fetch(name, "incomplete");
   }
 
   // ---- Received entries

@@ -304,6 +304,6 @@ export class TestReplica {
   resyncParts(): CopyingReplica["datacenters"] {
     this.log.isOwn = this.isOwn;
     this.log.sharedWithOthers = () => 0;
-    return { isFilled: true, conflicts: { lacksValues: false } };
+    return { isFilled: true, conflicts: { lacksValues: false, large: { isLarge: () => false } } };
   }
 }
