@@ -10,7 +10,6 @@ import { isNote } from "../../effects/conditions.ts";
 import { type Effect, EffectKind, isAlone, isSnapshot, type KeyName } from "../../effects/effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { wallTimeOf } from "./hybrid_clock.ts";
-import { namesOf } from "./merge.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 
 /** For a key, the timestamp is that of the expiry time which has ended the last run; 0 if anything else has. */
@@ -42,8 +41,8 @@ export class CreatedParts {
         continue;
       }
       const assigned = assignedBy(effect, this.#codec);
-      for (const name of namesOf(effect)) {
-        const key = this.#keys.findName(name, assigned !== undefined);
+      for (const name of keys) {
+        const key = this.#keys.findName(`${effect.database}:${name}`, assigned !== undefined);
         if (key === NO_RECORD) creates ||= assigned !== undefined;
         else if (assigned === undefined) this.#keys.set(key, 0, this.#keys.get(key, 0) + 1);
         else creates = this.#assign(assigned, this.#keys.get(key, 0) + 1, !effects.some(isNote)) || creates;

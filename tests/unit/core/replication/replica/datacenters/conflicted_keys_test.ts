@@ -43,9 +43,10 @@ function setUp(datacenter = A, datacenterCount = 2) {
       ) => (state.leavesOut && onLeftOut!(), state.further),
       hasExpired: () => false,
       hasOrder: () => false,
+      index: undefined!,
       isOutlived: () => false,
     },
-    copied: { includedIn: () => state.included, timestampOf: () => -1 },
+    copied: { includedIn: () => state.included, timestampOf: () => -1, drop() {} },
     shipping: {
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
     },

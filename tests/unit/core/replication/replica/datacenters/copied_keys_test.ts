@@ -19,6 +19,7 @@ function setUp(datacenter = A, isFilled = true) {
   const conflicts = {
     copyEnded: () => void calls.push("ended"),
     settle: (name: string, rank?: number) => void calls.push(`settle ${name} ${rank}`),
+    fetch: (name: string) => calls.push(`fetch ${name}`) > 0,
     copied: (name: string) => void calls.push(`copied ${name}`),
   };
   const copied = new CopiedKeys(replica.with(() => ({ conflicts, isFilled })));

@@ -47,6 +47,7 @@ function merge(
     conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
+    onUnordered() {},
     onExpiredEarly() {},
     now: () => 0,
   });
@@ -125,6 +126,8 @@ Deno.test("KeyIndex.advance() reports a key that has expired when another datace
     conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
+    onUnordered() {},
+    onConcurrent() {},
     onExpiredEarly: (name) => void expiredEarly.push(name),
     now: () => 0,
     deleteCommand({ key }) {
@@ -158,6 +161,8 @@ Deno.test("RecentChanges.changesAfter() refuses a value that lacks a dropped ent
     conditions: noConditions,
     keysOf: () => [],
     onUnnoticed() {},
+    onUnordered() {},
+    onConcurrent() {},
     onExpiredEarly() {},
     now: () => 0,
   });
