@@ -3,7 +3,7 @@ import { assertEquals } from "@std/assert";
 import { SeededRandom } from "../../../core/system/random.ts";
 import { isNote } from "../../../core/effects/conditions.ts";
 import { STEPS_MAX } from "../../../core/replication/log/timeline.ts";
-import { show } from "../../support/sim_cluster.ts";
+import { racks, show, SimCluster } from "../../support/sim_cluster.ts";
 import type { Plan } from "./plan.ts";
 import { countSnapshots, settledKeys } from "./snapshots.ts";
 import { Datacenters } from "./world.ts";
@@ -295,4 +295,20 @@ Deno.test("a key with more changes than its timeline holds is settled", async ()
   await world.cluster.clock.run(8000);
   const [here, there] = await world.cluster.engines("GET", "k");
   assertEquals([here, countSnapshots(world.cluster) > 0], [there, true]);
+});
+
+Deno.test("an increment counts once although a later expiry time of its field has overtaken it", async () => {
+  const locations = ["dc1", "dc2", "dc3"].flatMap((name) => racks(1, 1, name));
+  await using cluster = await SimCluster.start(locations, { delayMs: 1, conf: { replication: "ordered" } });
+  await cluster.ready();
+  await cluster.call(0, "HSET", "hash", "other", 1);
+  await cluster.clock.run(500);
+  cluster.cut(0, 1);
+  await cluster.call(0, "HINCRBY", "hash", "count", 5);
+  await cluster.clock.run(50);
+  await cluster.call(2, "HEXPIREAT", "hash", 4_000_000_000, "LT", "FIELDS", 1, "count");
+  await cluster.clock.run(50);
+  cluster.heal(0, 1);
+  await cluster.clock.run(8000);
+  assertEquals(await cluster.engines("HGET", "hash", "count"), ["5", "5", "5"]);
 });

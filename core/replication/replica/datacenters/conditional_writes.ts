@@ -247,6 +247,11 @@ export class ConditionalWrites {
       (step.guard?.guessedAt ?? 0) > 0 || (!isAdded(step) && mayHaveFailed(step) && (!step.change || overlaps(step)));
     if (entry.timestamp <= since || tail.some(isGuess)) parts.onConflict(name, entry.timestamp);
     if (tail.some(({ cause, isEffective }) => cause === "report" && isEffective)) parts.onConflict(name, Rank.Trusted);
+    // A field's new expiry time also restores its value, which includes this entry if that has been overtaken.
+    const mayInclude = (step: Step) =>
+      step.isApplied && step.does === "expire" && step.change !== undefined && !isAdded(step) &&
+      step.guard?.seen.has(entry.id) === true && overlaps(step);
+    if (tail.some(mayInclude)) parts.onConflict(name, lowRankOf(entry));
     for (const step of tail) {
       if (step.isApplied === step.isEffective || isAdded(step)) continue;
       for (const sibling of step.guard?.siblings ?? []) parts.onConflict(sibling, entry.timestamp);
