@@ -206,3 +206,38 @@ Deno.test("a full backlog refuses the writes that it can't keep, also in scripts
   assertEquals(await valuesOf(cluster, ...keys), Array(2).fill("[1 2 2 2 6 6 6 6]"));
   assertEquals(await Array.fromAsync(lists, (list) => cluster.call(0, "LLEN", list)), lengths.map(String));
 });
+
+for (const restarted of [undefined, 0, 1]) {
+  const fault = restarted === undefined ? "" : `, and node ${restarted} restarts`;
+  Deno.test(`the later write wins if both backlogs don't fit during the catch-up${fault}`, async () => {
+    await using cluster = await SimCluster.start([...racks(1, 1, "a"), ...racks(1, 1, "m")], {
+      delayMs: 1,
+      remoteDelayMs: 10,
+      splitsOnceIn: 1000,
+      heapLimitBytes: 80_000,
+      hasDisks: true,
+      hasBacklogFiles: true,
+      conf: { replication: "ordered", backlogBytes: 100_000 },
+    });
+    await cluster.ready();
+    cluster.cut(0, 1);
+    const keys = Array.from({ length: 150 }, (_, i) => `key${i}`);
+    const valueOf = (text: string) => text.padEnd(350, ".");
+    for (const value of ["earlier", "later"]) {
+      for (const [i, key] of keys.entries()) {
+        assertEquals(await cluster.call((i + Number(value === "later")) % 2, "SET", key, valueOf(value)), "OK");
+      }
+    }
+    cluster.heal(0, 1);
+    const logOf = (node: number) => cluster.nodes[node]!.running.node.logs.status.replicas[0]!.log;
+    await cluster.clock.until(() => logOf(restarted ?? 0).oldest > logOf(restarted ?? 0).sharedWithOthers() + 20);
+    if (restarted !== undefined) {
+      await cluster.crash(restarted);
+      await cluster.restart(restarted);
+    }
+    await cluster.clock.run(20_000);
+    const wrong = [];
+    for (const key of keys) if ((await cluster.engines("GET", key)).some((value) => value !== valueOf("later"))) wrong.push(key);
+    assertEquals(wrong, []);
+  });
+}
