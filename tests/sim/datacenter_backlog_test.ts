@@ -237,7 +237,9 @@ for (const restarted of [undefined, 0, 1]) {
     }
     await cluster.clock.run(20_000);
     const wrong = [];
-    for (const key of keys) if ((await cluster.engines("GET", key)).some((value) => value !== valueOf("later"))) wrong.push(key);
+    for (const key of keys) {
+      if ((await cluster.engines("GET", key)).some((value) => value !== valueOf("later"))) wrong.push(key);
+    }
     assertEquals(wrong, []);
   });
 }

@@ -18,9 +18,9 @@ export function stagedEffectOf({ name, slot, transfer, index, isLast, bytes }: S
   return overwrite(name, "EXISTS", `${name.database}`, `${slot}`, transfer, `${isLast ? -index : index}`, bytes);
 }
 
-/** The bytes are borrowed. Undefined for other effects. */
+/** Takes an EXISTS, whose bytes the part borrows. Undefined for a plain one. */
 export function readStagedPart(request: Request): StagedPart | undefined {
-  if (request.command.name !== "exists" || request.argCount !== ARG_COUNT) return undefined;
+  if (request.argCount !== ARG_COUNT) return undefined;
   const [key, database, slot, transfer, index] = [1, 2, 3, 4, 5].map((arg) => decodeLatin1(request.arg(arg)));
   const [name, number] = [{ database: Number(database), key: key! }, Number(index)];
   return {
