@@ -1,4 +1,5 @@
-import { assertEquals } from "@std/assert";
+import { assertEquals, assertThrows } from "@std/assert";
+import { FeedGap } from "../../../../../core/contracts/change_feed.ts";
 import { concatBytes } from "../../../../../core/lib/bytes.ts";
 import { type Change, LogLane } from "../../../../../core/replication/feed/log_lane.ts";
 import { codec, entriesOf, START } from "./text_logs.ts";
@@ -77,6 +78,10 @@ Deno.test("LogLane skips a change that was taken out of order", () => {
   assertEquals(lane.canOvertake(lane.outcomes.get("U")!, codec), true);
   lane.take(lane.head!);
   assertEquals(lane.position, { log: 3, epoch: 2, position: 12, taken: [] });
+});
+
+Deno.test("LogLane reports a gap at a value that was stored in parts", () => {
+  assertThrows(() => laneOf("1 a1, 2 staged"), FeedGap, "a large collection");
 });
 
 Deno.test("LogLane ignores the entries that its cursor lists as taken", () => {

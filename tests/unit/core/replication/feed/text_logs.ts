@@ -1,6 +1,6 @@
 /** Logs and merged changes as text, for the tests of the feed. */
 import type { ChangeSink } from "../../../../../core/contracts/change_feed.ts";
-import { type Effect, EffectKind } from "../../../../../core/effects/effect.ts";
+import { type Effect, EffectKind, STAGED } from "../../../../../core/effects/effect.ts";
 import type { EffectList } from "../../../../../core/effects/effect_list.ts";
 import { entry } from "../../../../../core/effects/entry_codec.ts";
 import { LOCKS_DATABASE } from "../../../../../core/effects/locks.ts";
@@ -27,7 +27,7 @@ const records: Readonly<Record<string, readonly [string, Uint8Array]>> = {
 
 /**
  * `a1` writes the key a, `-a` makes it persistent, and `commit:T` is a step of the transaction T. A word in upper case
- * is a command without keys, and `empty` is an effect without a command.
+ * is a command without keys, `empty` is an effect without a command, and `staged` installs a value from its parts.
  */
 function effectOf(word: string): Effect {
   const [step, name] = word.split(":") as [string, string?];
@@ -37,6 +37,7 @@ function effectOf(word: string): Effect {
     return { ...base, database: LOCKS_DATABASE, keys: ["r"], bytes: commandOf(command, "r", name, value) };
   }
   if (word === "empty") return { ...base, bytes: NO_BYTES };
+  if (word === "staged") return { ...base, kind: EffectKind.Exact, elements: [STAGED], bytes: commandOf(word) };
   if (word.startsWith("-")) return { ...base, kind: EffectKind.Expiry, bytes: commandOf(word) };
   return { ...base, bytes: commandOf(word), .../^[A-Z]/.test(word) && { keys: [] } };
 }

@@ -18,6 +18,7 @@ function setUp(datacenter = A, isFilled = true) {
   log.sharedWithOthers = () => 0;
   const conflicts = {
     copyEnded: () => void calls.push("ended"),
+    add: (name: string, rank: number) => void calls.push(`count ${name} ${rank}`),
     settle: (name: string, rank?: number) => void calls.push(`settle ${name} ${rank}`),
     fetch: (name: string) => calls.push(`fetch ${name}`) > 0,
     copied: (name: string) => void calls.push(`copied ${name}`),
@@ -71,7 +72,7 @@ Deno.test("CopiedKeys.take() settles a key that both sides have changed with los
     const { take, dropWrite } = setUp(datacenter);
     dropWrite("SET k");
     const taken = take({ claims: [Change.Lost] });
-    assertEquals([taken.applied, taken.calls], [applied, [`settle 0:k ${Rank.Incomplete}`, "done"]]);
+    assertEquals([taken.applied, taken.calls], [applied, [`count 0:k ${Rank.Incomplete}`, "done"]]);
   }
 });
 
@@ -161,10 +162,11 @@ for (const [name, { logged, has = "", dropped = 0, applied, rank }] of Object.en
     const { replica, take } = setUp();
     replica.add(...logged);
     if (dropped > 0) replica.log.drop(dropped);
+    const call = rank === Rank.Incomplete ? "count" : "settle";
     assertEquals(take({ version: idsOf(has), overwrittenAt: [10 * TIMESTAMPS_PER_MS] }), {
       applied,
       logged: [["", applied]],
-      calls: [rank === undefined ? "copied 0:k" : `settle 0:k ${rank}`, "done"],
+      calls: [rank === undefined ? "copied 0:k" : `${call} 0:k ${rank}`, "done"],
     });
   });
 }
@@ -191,7 +193,7 @@ Deno.test("CopiedKeys.take() settles a value that lacks what an earlier copy inc
   const { copied, take } = setUp();
   take({ version: idsOf("C1:3") }, C);
   assertEquals(copied.includedIn("0:k"), idsOf("C1:3"));
-  assertEquals(take().calls, [`settle 0:k ${Rank.Incomplete}`, "done"]);
+  assertEquals(take().calls, [`count 0:k ${Rank.Incomplete}`, "done"]);
   take({ version: idsOf("C1:3") }, C);
   copied.clear();
   assertEquals(copied.includedIn("0:k"), []);
