@@ -17,7 +17,7 @@ export interface DatacenterBacklog {
   readonly bytesMax?: number | undefined;
   /** The number of shards whose primaries are connected. */
   readonly streams?: number | undefined;
-  /** True if the replication log no longer has all of the writes, so the datacenter needs a partial resync. */
+  /** True if the replication log no longer has all of the writes, so the datacenter needs a resync. */
   readonly exceedsLog: boolean;
   /** True if a primary refuses writes to merged keys, because it has no room for them. */
   readonly isFull?: boolean | undefined;

@@ -59,7 +59,7 @@ export class ArchiveFile implements LogArchive {
     this.problem = reason;
     this.logger.warn(
       "failed to store writes for a datacenter that can't be reached: {reason}. Those that don't fit in memory are " +
-        "dropped: the datacenter will need a partial resync",
+        "dropped: the datacenter will need a resync",
       { reason },
     );
   }

@@ -119,7 +119,7 @@ export class BacklogFolder {
       this.#hasWarned = true;
       logger.warn(
         "failed to write the backlog for another datacenter to {path}: {reason}. If it also outgrows memory, " +
-          "the datacenter will need a partial resync",
+          "the datacenter will need a resync",
         { path, reason: messageOf(error) },
       );
       return false;
@@ -154,7 +154,7 @@ export class BacklogFolder {
   warnOfDamage(name: string, reason: string): void {
     this.#options.logger.warn(
       "can't use {path} for the backlog of another datacenter: {reason}. If that datacenter is missing these writes, " +
-        "it will need a partial resync",
+        "it will need a resync",
       { path: this.#pathOf(name), reason },
     );
   }

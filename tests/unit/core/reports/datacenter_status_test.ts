@@ -33,7 +33,7 @@ Deno.test("datacenterStatus() says how many writes wait for a datacenter that no
   assertEquals(textOf([link(4000)]), "dc2 can't be reached; its replicas miss all writes (4.0 s)");
   assertEquals(
     textOf([link(7_200_000, { writes: 900_000, exceedsLog: true }), link(4000, {})]),
-    "dc2 can't be reached; 900,000 writes wait, more than the replication log holds: it will need a partial resync " +
+    "dc2 can't be reached; 900,000 writes wait, more than the replication log holds: it will need a resync " +
       "(2 h 0 m)",
   );
 });
