@@ -488,8 +488,8 @@ export const bugs: readonly LogBug[] = [
   {
     name: "forget-earlier-entries",
     description: "a restarted replica gets no earlier entries, so it can't send them to other datacenters",
-    script: "restarted-replica-passes-on-a-deletion",
-    check: "replicas-differ",
+    script: "restarted-replicas-pass-on-increments",
+    check: "lost-write",
     edits: [["replica/follower/catch_up.ts", "shared === log.after", "false"]],
     settings: restarts,
   },
@@ -722,7 +722,10 @@ export const bugs: readonly LogBug[] = [
     description: "two datacenters both keep a value that is too large for their logs",
     script: "two-values-are-larger-than-the-logs",
     check: "replicas-differ",
-    edits: [["replica/datacenters/copy_rules.ts", "return isFirst ?", "return true ?"]],
+    edits: [
+      ["replica/datacenters/copy_rules.ts", "return isFirst ?", "return true ?"],
+      ["replica/datacenters/copied_keys.ts", "there > Change.Unknown", "false"],
+    ],
   },
   {
     name: "undo-snapshot-by-copy",

@@ -50,6 +50,21 @@ export const datacenters = {
       s.untilPrimary("A");
     },
   },
+  "restarted-replicas-pass-on-increments": {
+    settings: { datacenters: 2, storage: "datastore", hasJournal: true },
+    play(s) {
+      s.cut("ABC", "XYZ");
+      for (const [first, second] of ["AB", "XY"]) {
+        s.write(first!, Quorum, incr, incr, incr);
+        s.kill(first!);
+        s.write(second!, Quorum, incr);
+        s.start(first!);
+        s.wait(SPREAD_MS);
+        s.kill(second!);
+        s.untilPrimary(first!);
+      }
+    },
+  },
   "isolated-primary-reaches-another-datacenter": {
     settings: { datacenters: 2 },
     play(s) {
