@@ -19,6 +19,8 @@ import { Applying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import { partElements } from "./ranks.ts";
 
+/** A receiver is slower than the sender, and applies all parts that have arrived before it serves its clients. */
+const IN_FLIGHT_BYTES = 2 ** 20;
 /** The wait for room on the link, in ms. */
 const ROOM_MS = 10;
 /** If no part has arrived for this long, the value is requested again. After the second time, its parts are deleted. */
@@ -26,7 +28,8 @@ const SILENT_MS = 3000;
 const ABANDONED_MS = 60_000;
 
 interface Owner {
-  hasRoom(): boolean;
+  /** True if the snapshots that no datacenter has acknowledged are smaller than this. */
+  hasRoom(bytesMax: number): boolean;
   /** Logs a part for the other datacenters, or operations that the datastore has applied. */
   log(effects: readonly Effect[], operations: readonly Effect[]): void;
   /** Gets the last part and the size of all, or undefined if the key was replaced meanwhile. */
@@ -90,7 +93,7 @@ export class LargeSnapshots {
       if (this.#outgoing !== outgoing) return;
       if (!this.#replica.isPrimary || reader.isLost) return end();
       if (!reader.hasMore) return end({ ...effectOf(reader.finish()), elements: [STAGED] });
-      if (!this.#owner.hasRoom()) return this.#continue(index, bytes, ROOM_MS);
+      if (!this.#owner.hasRoom(IN_FLIGHT_BYTES)) return this.#continue(index, bytes, ROOM_MS);
       const part = reader.read();
       this.#owner.log([asPart(effectOf(part), name, index)], []);
       this.#continue(index + 1, bytes + part.bytes.length, 1);
