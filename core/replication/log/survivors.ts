@@ -5,13 +5,22 @@
  *     entry                                                           fate
  *     a newer overwrite or flush has replaced all that it changed     replaced
  *     or newer assignments and expiry times have (replaced_parts.ts)
+ *     it is a snapshot, and its primary has logged a newer one        replaced
  *     it changes only keys whose home has written it, or publishes    repairable
  *     anything else                                                   needed
  *
  * An overwrite replaces nothing if it has a condition or reads other keys, and nothing that a surviving entry builds on.
  */
 import { isAtNote } from "../../effects/conditions.ts";
-import { type Effect, EffectKind, type KeyName, keysIn, marksExpired } from "../../effects/effect.ts";
+import {
+  type Effect,
+  EffectKind,
+  isSnapshot,
+  type KeyName,
+  keysIn,
+  marksExpired,
+  SNAPSHOT_REQUEST,
+} from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, timestampOf } from "../../effects/entry_codec.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
@@ -43,6 +52,7 @@ export class Survivors {
   /** By key, and by flushed database: the timestamp before which changes are replaced. */
   #overwrites = new NameTable(1);
   readonly #flushes = new Map<number, number>();
+  readonly #snapshots = new Set<string>();
   #parts: ReplacedParts;
   readonly #created: CreatedParts;
 
@@ -69,6 +79,7 @@ export class Survivors {
     while (effects.next()) {
       const isExact = effects.kind === EffectKind.Exact;
       if (effects.database === LOCKS_DATABASE) continue;
+      if (isValue(effects) && this.#snapshots.has(snapshotName(effects, epoch))) continue;
       if (!createsParts && mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
       if (!effects.hasKeys) {
         const isReplaced = effects.kind === EffectKind.Overwrite && this.#flushedAt(flushedBy(effects)) > timestamp;
@@ -94,6 +105,7 @@ export class Survivors {
     const isShipped = this.#read(bytes, offset);
     let replaces = isShipped;
     while (effects.next()) {
+      if (isShipped && isValue(effects)) this.#snapshots.add(snapshotName(effects, epochOf(bytes, offset)));
       replaces &&= !isAtNote(effects);
       if (replaces && isOverwrite(effects)) this.#addOverwrite(effects, timestamp);
     }
@@ -121,6 +133,7 @@ export class Survivors {
     if (!effects.hasKeys) {
       this.#parts = new ReplacedParts(this.#rules.parts);
       this.#overwrites = new NameTable(1);
+      this.#snapshots.clear();
       return this.#flushes.clear();
     }
     if (!effects.readsOtherKeys && !isAtNote(effects)) return;
@@ -151,6 +164,15 @@ export class Survivors {
 function isOverwrite(effects: EffectList): boolean {
   const { kind, readsOtherKeys, hasElements } = effects;
   return kind === EffectKind.Overwrite && !readsOtherKeys && !(hasElements && marksExpired(kind, effects.firstElement));
+}
+/** True for a snapshot, but not for a request for one. */
+function isValue(effects: EffectList): boolean {
+  const { kind, hasElements } = effects;
+  return kind === EffectKind.Exact && hasElements && effects.firstElement !== SNAPSHOT_REQUEST &&
+    isSnapshot(effects.current);
+}
+function snapshotName({ current: { database, keys } }: EffectList, epoch: number | undefined): string {
+  return `${epoch} ${database} ${keys[0]}`;
 }
 function mayBePart({ kind }: EffectList): boolean {
   return kind === EffectKind.Other || kind === EffectKind.Add || kind === EffectKind.Expiry;

@@ -21,3 +21,7 @@ Deno.test("the later expiry time wins although a node in front of Redis was kill
 Deno.test("a primary refuses increments when the backlogs of fuller followers have no room for them", async () => {
   assertEquals(await simulate(generate(1060), 1060), []);
 });
+
+Deno.test("the snapshots of a key that two busy regions settle again and again don't fill the backlog", async () => {
+  assertEquals(await simulate(generate(2020), 2020), []);
+});

@@ -22,6 +22,7 @@ const removal = effect(EffectKind.Other, "a", "remove", "g");
 function changeOf({ elements: [verb, ...parts] }: Effect): PartChange | undefined {
   return verb === "assign" || verb === "remove" ? { type: "hash", verb, parts } : undefined;
 }
+const snapshot = (key: string, element = "1:1") => effect(EffectKind.Exact, key, element);
 const script = effect(EffectKind.Other, PseudoKey.Script);
 
 /** The effects of each entry, oldest first, and its fate: replaced, at home or otherwise repairable, or needed. */
@@ -43,13 +44,16 @@ const table: readonly [string, Effect[][], string][] = [
   ["or creates it again", [[f], [removal], [f], [f], [f]], "NNNRN"],
   ["or may do so, if a condition fails", [[ifAbsent, f], [f], [f], [f]], "NNRN"],
   ["it does so across an increment", [[f], [f], [increment("a")], [f]], "NRNN"],
-  ["or a snapshot", [[f], [f], [effect(EffectKind.Exact, "a", "1:1")], [f]], "NRNN"],
+  ["or a snapshot", [[f], [f], [snapshot("a")], [f]], "NRNN"],
   ["but not across a removal, which might then empty the key", [[f], [f], [removal], [f]], "NNNN"],
   ["nor one that an expiry time needs", [[f], [f], [f], [expire(900)], [f]], "NRNNN"],
   ["or a derived key", [[f], [f], [derived], [f]], "NNNN"],
   ["nor if it has a condition", [[f], [f], [ifAbsent, f]], "NNN"],
   ["a session keeps its first and last request", Array(4).fill([f, expire(900)]), "NRRN"],
   ["an expiry time stays unless it is renewed early", [[expire(-2)], [expire(900)], [expire(900)]], "NRN"],
+  ["a snapshot replaces only snapshots", [[snapshot("a")], [increment("a")], [snapshot("a")]], "RNN"],
+  ["of its own key", [[snapshot("b")], [snapshot("a")]], "NN"],
+  ["and a request is none", [[snapshot("a", "?")], [snapshot("a")], [snapshot("a", "?")]], "NNN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
   ["a message stays unless it is local", [[messageEffect(text, 0, false)], [messageEffect(text, 0, true)]], "HR"],
   ["so does a write with a keyspace event", [[a, sharedMessage(text)], [a]], "HN"],
