@@ -63,7 +63,7 @@ export function timeOfPlaceholders(log: StoredLog): number {
 
 /** The keys, as `database:key`, that are named by placeholders after the position `after`. */
 export function keysOfPlaceholders(log: StoredLog, after: number): string[] {
-  return log.epochs.filter(({ start }) => start > after && isPlaceholder(log, start))
+  return log.epochs.filter(({ start }) => start > after && isPlaceholder(log, start, log.oldest))
     .flatMap(({ start }) => log.at(start).effects.flatMap(namesOf));
 }
 
@@ -76,8 +76,9 @@ export function beforePlaceholders(log: StoredLog, end: number): number {
   return end;
 }
 
-function isPlaceholder(log: StoredLog, position: number): boolean {
-  if (position <= log.after) return false;
+/** Only the entries in memory count, unless `after` reaches into the backlog. */
+function isPlaceholder(log: StoredLog, position: number, after = log.after): boolean {
+  if (position <= after) return false;
   const { id, timestamp } = log.headAt(position);
   return timestamp === PLACEHOLDER_TIMESTAMP && log.isFirstAt(id, position);
 }
