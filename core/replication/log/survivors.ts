@@ -5,7 +5,7 @@
  *     entry                                                           fate
  *     a newer overwrite or flush has replaced all that it changed     replaced
  *     or newer assignments and expiry times have (replaced_parts.ts)
- *     it is a snapshot, and its primary has logged a newer one        replaced
+ *     it is a snapshot, and a newer one was taken after it            replaced
  *     it changes only keys whose home has written it, or publishes    repairable
  *     anything else                                                   needed
  *
@@ -22,14 +22,16 @@ import {
   SNAPSHOT_REQUEST,
 } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
-import { addEffects, addOperations, epochOf, timestampOf } from "../../effects/entry_codec.ts";
+import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
 import { PseudoKey } from "../../effects/message_effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
+import { namesOf, versionOf } from "./merge.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 import { CreatedParts, ReplacedParts } from "./replaced_parts.ts";
+import type { VersionVector } from "./version_vector.ts";
 
 /** An entry has the highest fate of its effects. */
 export const Fate = { Replaced: 0, Repairable: 1, Needed: 2 } as const;
@@ -52,7 +54,8 @@ export class Survivors {
   /** By key, and by flushed database: the timestamp before which changes are replaced. */
   #overwrites = new NameTable(1);
   readonly #flushes = new Map<number, number>();
-  readonly #snapshots = new Set<string>();
+  /** By key: the entries that its newest snapshot includes. */
+  readonly #snapshots = new Map<string, VersionVector>();
   #parts: ReplacedParts;
   readonly #created: CreatedParts;
 
@@ -79,7 +82,10 @@ export class Survivors {
     while (effects.next()) {
       const isExact = effects.kind === EffectKind.Exact;
       if (effects.database === LOCKS_DATABASE) continue;
-      if (isValue(effects) && this.#snapshots.has(snapshotName(effects, epoch))) continue;
+      if (epoch !== undefined && isValue(effects)) {
+        const newer = this.#snapshots.get(namesOf(effects.current)[0]!);
+        if (newer?.has({ epoch, position: positionOf(bytes, offset) })) continue;
+      }
       if (!createsParts && mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
       if (!effects.hasKeys) {
         const isReplaced = effects.kind === EffectKind.Overwrite && this.#flushedAt(flushedBy(effects)) > timestamp;
@@ -105,7 +111,10 @@ export class Survivors {
     const isShipped = this.#read(bytes, offset);
     let replaces = isShipped;
     while (effects.next()) {
-      if (isShipped && isValue(effects)) this.#snapshots.add(snapshotName(effects, epochOf(bytes, offset)));
+      if (isShipped && isValue(effects)) {
+        const name = namesOf(effects.current)[0]!;
+        if (!this.#snapshots.has(name)) this.#snapshots.set(name, versionOf(effects.current));
+      }
       replaces &&= !isAtNote(effects);
       if (replaces && isOverwrite(effects)) this.#addOverwrite(effects, timestamp);
     }
@@ -170,9 +179,6 @@ function isValue(effects: EffectList): boolean {
   const { kind, hasElements } = effects;
   return kind === EffectKind.Exact && hasElements && effects.firstElement !== SNAPSHOT_REQUEST &&
     isSnapshot(effects.current);
-}
-function snapshotName({ current: { database, keys } }: EffectList, epoch: number | undefined): string {
-  return `${epoch} ${database} ${keys[0]}`;
 }
 function mayBePart({ kind }: EffectList): boolean {
   return kind === EffectKind.Other || kind === EffectKind.Add || kind === EffectKind.Expiry;

@@ -52,6 +52,7 @@ const table: readonly [string, Effect[][], string][] = [
   ["a session keeps its first and last request", Array(4).fill([f, expire(900)]), "NRRN"],
   ["an expiry time stays unless it is renewed early", [[expire(-2)], [expire(900)], [expire(900)]], "NRN"],
   ["a snapshot replaces only snapshots", [[snapshot("a")], [increment("a")], [snapshot("a")]], "RNN"],
+  ["that it includes", [[snapshot("a")], [snapshot("a")], [snapshot("a", "1:1")]], "RNN"],
   ["of its own key", [[snapshot("b")], [snapshot("a")]], "NN"],
   ["and a request is none", [[snapshot("a", "?")], [snapshot("a")], [snapshot("a", "?")]], "NNN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
