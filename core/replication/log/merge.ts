@@ -13,7 +13,6 @@ import type { Entry } from "../../effects/log_entry.ts";
 import { isSharedMessage } from "../../effects/message_effect.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
-import { VersionVector } from "./version_vector.ts";
 
 export interface Change {
   readonly timestamp: number;
@@ -83,15 +82,6 @@ export function withNewer(effect: Effect, newer: readonly Change[]): readonly Ef
   return elements.every((element) => removed.has(element)) ? [] : [effect, ...removals];
 }
 
-/** The entries that a snapshot includes. */
-export function versionOf({ elements }: Effect): VersionVector {
-  return new VersionVector(
-    elements.filter((text) => text.includes(":")).map((text) => {
-      const [epoch, position] = text.split(":").map(Number);
-      return { epoch: epoch!, position: position! };
-    }),
-  );
-}
 /** True if the result depends on the order in which such changes are applied, so that merging can't reconstruct it. */
 export function isOrdered({ kind }: Effect): boolean {
   return kind !== EffectKind.Overwrite && kind !== EffectKind.Commutative && kind !== EffectKind.Exact;

@@ -28,10 +28,9 @@ import { PseudoKey } from "../../effects/message_effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import { PLACEHOLDER_TIMESTAMP } from "./hybrid_clock.ts";
-import { namesOf, versionOf } from "./merge.ts";
 import { NameTable, NO_RECORD } from "./name_table.ts";
 import { CreatedParts, ReplacedParts } from "./replaced_parts.ts";
-import type { VersionVector } from "./version_vector.ts";
+import { versionOf, type VersionVector } from "./version_vector.ts";
 
 /** An entry has the highest fate of its effects. */
 export const Fate = { Replaced: 0, Repairable: 1, Needed: 2 } as const;
@@ -83,7 +82,7 @@ export class Survivors {
       const isExact = effects.kind === EffectKind.Exact;
       if (effects.database === LOCKS_DATABASE) continue;
       if (epoch !== undefined && isValue(effects)) {
-        const newer = this.#snapshots.get(namesOf(effects.current)[0]!);
+        const newer = this.#snapshots.get(nameIn(effects));
         if (newer?.has({ epoch, position: positionOf(bytes, offset) })) continue;
       }
       if (!createsParts && mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
@@ -112,7 +111,7 @@ export class Survivors {
     let replaces = isShipped;
     while (effects.next()) {
       if (isShipped && isValue(effects)) {
-        const name = namesOf(effects.current)[0]!;
+        const name = nameIn(effects);
         if (!this.#snapshots.has(name)) this.#snapshots.set(name, versionOf(effects.current));
       }
       replaces &&= !isAtNote(effects);
@@ -179,6 +178,9 @@ function isValue(effects: EffectList): boolean {
   const { kind, hasElements } = effects;
   return kind === EffectKind.Exact && hasElements && effects.firstElement !== SNAPSHOT_REQUEST &&
     isSnapshot(effects.current);
+}
+function nameIn({ current: { database, keys } }: EffectList): string {
+  return `${database}:${keys[0]}`;
 }
 function mayBePart({ kind }: EffectList): boolean {
   return kind === EffectKind.Other || kind === EffectKind.Add || kind === EffectKind.Expiry;

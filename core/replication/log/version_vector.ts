@@ -4,7 +4,7 @@
  * epoch (the term of a primary) and the position at which it was first logged. The vector `{7: 120, 9: 300}` means: all
  * entries of epoch 7 up to position 120, and all entries of epoch 9 up to position 300.
  */
-import type { EntryId } from "../../effects/effect.ts";
+import type { Effect, EntryId } from "../../effects/effect.ts";
 import type { EpochStart } from "../../effects/log_entry.ts";
 import { datacenterOf, REPLICAS_MAX } from "../cluster/epochs.ts";
 
@@ -157,4 +157,14 @@ export function sharedEnd(
   if (log.version.complete.some(isForgottenHere)) beforeLacked = 0;
   const lastFull = epochs.findLastIndex(({ epoch, start, isDegraded }) => !isDegraded && version.lastOf(epoch) > start);
   return Math.max(beforeLacked, reached(lastFull));
+}
+
+/** The entries that a snapshot includes. */
+export function versionOf({ elements }: Effect): VersionVector {
+  return new VersionVector(
+    elements.filter((text) => text.includes(":")).map((text) => {
+      const [epoch, position] = text.split(":").map(Number);
+      return { epoch: epoch!, position: position! };
+    }),
+  );
 }

@@ -21,9 +21,9 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { toKeyName } from "../../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { isNewer, type KeyChanges, NEVER, newer, type Time, timeOf } from "../../log/key_changes.ts";
-import { namesOf, versionOf } from "../../log/merge.ts";
+import { namesOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import type { VersionVector } from "../../log/version_vector.ts";
+import { versionOf, type VersionVector } from "../../log/version_vector.ts";
 import type { KeyIndex } from "./key_index.ts";
 import { adoptedIn, isRequest } from "./ranks.ts";
 

@@ -10,7 +10,8 @@
 import { type Effect, isAlone, isSnapshot } from "../../../effects/effect.ts";
 import type { Reordering } from "../../../effects/parts.ts";
 import { toKeyName } from "../../log/entry_log.ts";
-import { namesOf, versionOf } from "../../log/merge.ts";
+import { namesOf } from "../../log/merge.ts";
+import { versionOf } from "../../log/version_vector.ts";
 import { byTime } from "../../log/part_history.ts";
 import { Reading } from "../base/local_reads.ts";
 import type { SharedReplica } from "../base/shared.ts";

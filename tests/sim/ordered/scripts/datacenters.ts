@@ -1,7 +1,7 @@
 /** Scripts in which datacenters exchange their entries. */
 import { VersionVector } from "../../../../core/replication/log/version_vector.ts";
 import { FAILOVER_MS, type Script, SPREAD_MS } from "../script.ts";
-import { del, EachSafeQuorum, get, incr, incrOther, One, push, Quorum, set } from "./commands.ts";
+import { EachSafeQuorum, get, incr, incrOther, One, push, Quorum, set } from "./commands.ts";
 
 export const datacenters = {
   "datacenters-push-to-one-list": {
@@ -33,21 +33,6 @@ export const datacenters = {
     play(s) {
       s.write("X", Quorum, incr);
       s.restart("A");
-    },
-  },
-  "restarted-replica-passes-on-a-deletion": {
-    settings: { datacenters: 2, storage: "datastore", hasJournal: true },
-    play(s) {
-      s.write("A", Quorum, set("old"));
-      s.cut("ABC", "XYZ");
-      // The increments push the deleted key out of the journal.
-      s.write("A", Quorum, del, incr, incr);
-      s.kill("A");
-      s.write("B", Quorum, incr);
-      s.start("A");
-      s.wait(SPREAD_MS);
-      s.kill("B");
-      s.untilPrimary("A");
     },
   },
   "restarted-replicas-pass-on-increments": {

@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import type { Effect, EntryId } from "../../../../../../core/effects/effect.ts";
 import type { Entry } from "../../../../../../core/effects/log_entry.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
-import { versionOf } from "../../../../../../core/replication/log/merge.ts";
+import { versionOf } from "../../../../../../core/replication/log/version_vector.ts";
 import { ConflictedKeys } from "../../../../../../core/replication/replica/datacenters/conflicted_keys.ts";
 import {
   isRequest,
