@@ -342,7 +342,7 @@ function writeArgs({ bytes, start, offsets }: Request, { args, count }: KeyList,
   }
 }
 
-/** For the list's current effect. False for expirations, evictions, requests for a snapshot and what else stays local. */
+/** For the list's current effect. False for expirations, evictions, snapshot requests and other local effects. */
 export function isShipped({ kind, hasElements, firstElement }: EffectList): boolean {
   if (!hasElements) return kind !== EffectKind.Exact;
   if (kind === EffectKind.Exact) return firstElement !== EVICTED && firstElement !== SNAPSHOT_REQUEST;

@@ -76,7 +76,7 @@ export function beforePlaceholders(log: StoredLog, end: number): number {
   return end;
 }
 
-/** Only the entries in memory count, unless `after` reaches into the backlog. */
+/** Looks only at the entries after `after`, which by default are those in memory. */
 function isPlaceholder(log: StoredLog, position: number, after = log.after): boolean {
   if (position <= after) return false;
   const { id, timestamp } = log.headAt(position);

@@ -1,6 +1,6 @@
 /**
- * The parts of a large snapshot as effects (core/replication/replica/datacenters/large_snapshots.ts). They have the form
- * of an EXISTS, which no other effect with so many arguments has, and which a Redis server runs without harm:
+ * Encodes the parts of a large snapshot (core/replication/replica/datacenters/large_snapshots.ts). A part is an EXISTS
+ * command, so it changes nothing on a Redis server. The engine recognizes it by its number of arguments:
  *
  *     EXISTS key database slot transfer index bytes
  *
