@@ -6,6 +6,7 @@
  *     a newer overwrite or flush has replaced all that it changed     replaced
  *     or newer assignments and expiry times have (replaced_parts.ts)
  *     it is a snapshot, and a newer one was taken after it            replaced
+ *     it adopts values, and newer ones were adopted after it          replaced
  *     it changes only keys whose home has written it, or publishes    repairable
  *     anything else                                                   needed
  *
@@ -15,6 +16,7 @@ import { isAtNote } from "../../effects/conditions.ts";
 import {
   type Effect,
   EffectKind,
+  isAlone,
   isSnapshot,
   type KeyName,
   keysIn,
@@ -55,6 +57,8 @@ export class Survivors {
   readonly #flushes = new Map<number, number>();
   /** By key: the entries that its newest snapshot includes. */
   readonly #snapshots = new Map<string, VersionVector>();
+  /** The keys whose whole value a newer entry has adopted. */
+  readonly #adopted = new Set<string>();
   #parts: ReplacedParts;
   readonly #created: CreatedParts;
 
@@ -85,6 +89,7 @@ export class Survivors {
         const newer = this.#snapshots.get(nameIn(effects));
         if (newer?.has({ epoch, position: positionOf(bytes, offset) })) continue;
       }
+      if (epoch === undefined && this.#isAdopted(effects.current)) continue;
       if (!createsParts && mayBePart(effects) && this.#parts.has(effects.current, timestamp)) continue;
       if (!effects.hasKeys) {
         const isReplaced = effects.kind === EffectKind.Overwrite && this.#flushedAt(flushedBy(effects)) > timestamp;
@@ -114,6 +119,7 @@ export class Survivors {
         const name = nameIn(effects);
         if (!this.#snapshots.has(name)) this.#snapshots.set(name, versionOf(effects.current));
       }
+      if (!isShipped && isAdoptedValue(effects)) this.#adopted.add(nameIn(effects));
       replaces &&= !isAtNote(effects);
       if (replaces && isOverwrite(effects)) this.#addOverwrite(effects, timestamp);
     }
@@ -124,6 +130,9 @@ export class Survivors {
       if (replaces) this.#parts.keep(effect, timestamp);
       else for (const key of keysIn(effect)) this.#parts.endRun(key);
     }
+  }
+  #isAdopted(operation: Effect): boolean {
+    return isAlone(operation) && this.#adopted.has(`${operation.database}:${operation.keys[0]}`);
   }
   #addOverwrite(effects: EffectList, timestamp: number): void {
     const table = this.#overwrites;
@@ -142,6 +151,7 @@ export class Survivors {
       this.#parts = new ReplacedParts(this.#rules.parts);
       this.#overwrites = new NameTable(1);
       this.#snapshots.clear();
+      this.#adopted.clear();
       return this.#flushes.clear();
     }
     if (!effects.readsOtherKeys && !isAtNote(effects)) return;
@@ -149,6 +159,7 @@ export class Survivors {
       const record = this.#overwrites.find(database, encodeLatin1(key), 0, key.length, false);
       if (record !== NO_RECORD) this.#overwrites.set(record, 0, 0);
       if (this.#flushedAt(database) > 0) this.#flushes.clear();
+      this.#adopted.delete(`${database}:${key}`);
       this.#parts.endRun({ database, key });
     }
   }
@@ -178,6 +189,9 @@ function isValue(effects: EffectList): boolean {
   const { kind, hasElements } = effects;
   return kind === EffectKind.Exact && hasElements && effects.firstElement !== SNAPSHOT_REQUEST &&
     isSnapshot(effects.current);
+}
+function isAdoptedValue(operations: EffectList): boolean {
+  return operations.kind === EffectKind.Exact && !operations.hasElements && isAlone(operations.current);
 }
 function nameIn({ current: { database, keys } }: EffectList): string {
   return `${database}:${keys[0]}`;

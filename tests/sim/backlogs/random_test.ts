@@ -23,7 +23,7 @@ Deno.test("a primary refuses increments when the backlogs of fuller followers ha
 });
 
 Deno.test("the snapshots of a key that two busy regions settle again and again don't fill the backlog", async () => {
-  for (const seed of [2020, 4013]) assertEquals(await simulate(generate(seed), seed), []);
+  for (const seed of [2020, 4013, 5075]) assertEquals(await simulate(generate(seed), seed), []);
 });
 
 Deno.test("a resync that begins again still sends the write that a kill has left only in Redis", async () => {

@@ -23,6 +23,7 @@ function changeOf({ elements: [verb, ...parts] }: Effect): PartChange | undefine
   return verb === "assign" || verb === "remove" ? { type: "hash", verb, parts } : undefined;
 }
 const snapshot = (key: string, element = "1:1") => effect(EffectKind.Exact, key, element);
+const adopted = (key: string) => effect(EffectKind.Exact, key);
 const script = effect(EffectKind.Other, PseudoKey.Script);
 
 /** The effects of each entry, oldest first, and its fate: replaced, at home or otherwise repairable, or needed. */
@@ -55,6 +56,9 @@ const table: readonly [string, Effect[][], string][] = [
   ["that it includes", [[snapshot("a")], [snapshot("a")], [snapshot("a", "1:1")]], "RNN"],
   ["of its own key", [[snapshot("b")], [snapshot("a")]], "NN"],
   ["and a request is none", [[snapshot("a", "?")], [snapshot("a")], [snapshot("a", "?")]], "NNN"],
+  ["an adopted value replaces only adopted ones", [[adopted("a"), f], [increment("a")], [adopted("a")]], "RNN"],
+  ["of the same key", [[adopted("a"), adopted("b")], [adopted("a")]], "NN"],
+  ["that no other key is derived from", [[adopted("a")], [derived], [adopted("a")]], "NNN"],
   ["a repair can restore keys with a home", [[increment("home")], [increment("home"), a]], "HN"],
   ["a message stays unless it is local", [[messageEffect(text, 0, false)], [messageEffect(text, 0, true)]], "HR"],
   ["so does a write with a keyspace event", [[a, sharedMessage(text)], [a]], "HN"],
@@ -68,7 +72,10 @@ function fatesOf(entries: readonly Effect[][], timestamps = entries.map((_, i) =
   });
   const encoded = entries.map((effects, i) => {
     const out = new ByteWriter();
-    entry.write(entryAt(i + 1, effects, { timestamp: timestamps[i]!, id: { epoch, position: i + 1 } }), out);
+    const isAdoption = effects[0]!.kind === EffectKind.Exact && effects[0]!.elements.length === 0 &&
+      effects[0]!.keys[0]!.length === 1;
+    const fields = { timestamp: timestamps[i]!, id: { epoch, position: i + 1 }, operations: effects };
+    entry.write(entryAt(i + 1, isAdoption ? [] : effects, fields), out);
     return [out.bytes, survivors.createsParts(out.bytes, 0)] as const;
   });
   const fates = encoded.reverse().map(([bytes, createsParts]) => {
