@@ -110,9 +110,12 @@ export class KeyChanges {
   get positions(): number[] {
     return [...new Set([...this.overwrites, ...this.sums, ...this.ordered])].sort((a, b) => a - b);
   }
-  /** The positions of the overwrites, ordered changes and snapshots after `position`, in the order of the log. */
-  positionsAfter(position: number): number[] {
-    return tailOf([this.overwrites, this.ordered, this.#snapshots ?? []], position);
+  /** The positions of the overwrites and ordered changes after `position`, in the order of the log. */
+  changesAfter(position: number): number[] {
+    return tailOf([this.overwrites, this.ordered], position);
+  }
+  snapshotsAfter(position: number): number[] {
+    return tailOf([this.#snapshots ?? []], position);
   }
   /** The positions of all changes, expirations and reads after `position`, in the order of the log. */
   positionsSince(position: number): number[] {
@@ -228,6 +231,7 @@ export class KeyChanges {
 function tailOf(lists: readonly (readonly number[])[], position: number): number[] {
   const tails = lists.flatMap((positions) =>
     positions.slice(positions.findLastIndex((other) => other <= position) + 1)
+      .filter((one, i, tail) => one !== tail[i - 1])
   );
   return [...new Set(tails)].sort((a, b) => a - b);
 }

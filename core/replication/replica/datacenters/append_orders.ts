@@ -62,22 +62,38 @@ export class AppendOrder {
 
   /** Records an entry. It may be recorded again. */
   add(entry: Entry): void {
-    const { id } = entry;
-    const [datacenter, time] = [datacenterOf(id.epoch), timeOf(entry)];
+    this.addChanges(entry);
+    this.addSnapshots(entry);
+  }
+  /** Entries may come in any order. */
+  addChanges(entry: Entry): void {
+    const [{ id }, datacenter, time] = [entry, datacenterOf(entry.id.epoch), timeOf(entry)];
     for (const effect of entry.effects) {
-      if (!namesOf(effect).includes(this.#name)) continue;
-      if (isSnapshot(effect)) {
-        const adopted = adoptedIn(effect);
-        if (adopted !== undefined) this.#addAdoption(adopted, datacenter, time.timestamp);
-        else if (!isRequest(effect)) {
-          this.#addSnapshot({ id, version: versionOf(effect), heldSince: new Map([[datacenter, time.timestamp]]) });
-        }
-      } else if (this.#codec?.roleOf?.(effect) === "append") {
+      if (isSnapshot(effect) || !namesOf(effect).includes(this.#name)) continue;
+      if (this.#codec?.roleOf?.(effect) === "append") {
         this.#sources.add(datacenter);
-        const last = this.#appends.get(datacenter);
-        if (last === undefined || isNewer(time, last.time)) this.#appends.set(datacenter, { id, time, seenBy: [] });
-        if (this.#snapshots.length > 0) this.#snapshots = this.#snapshots.filter((other) => this.#decides(other));
-      } else if (effect.kind === EffectKind.Overwrite || effect.readsOtherKeys) this.#sources.add(datacenter);
+        if (!this.hasAppendAfter(entry)) this.#appends.set(datacenter, { id, time, seenBy: [] });
+        this.#snapshots = this.#snapshots.filter((other) => this.#decides(other));
+        return;
+      }
+      if (effect.kind === EffectKind.Overwrite || effect.readsOtherKeys) this.#sources.add(datacenter);
+    }
+  }
+  /** True if this entry or a later one of its datacenter has added to the stream. */
+  hasAppendAfter(entry: Pick<Entry, "id" | "timestamp">): boolean {
+    const last = this.#appends.get(datacenterOf(entry.id.epoch));
+    return last !== undefined && !isNewer(timeOf(entry), last.time);
+  }
+  /** Entries must come in the order of the log. */
+  addSnapshots({ id, timestamp, effects }: Entry): void {
+    const datacenter = datacenterOf(id.epoch);
+    for (const effect of effects) {
+      if (!isSnapshot(effect) || !namesOf(effect).includes(this.#name)) continue;
+      const adopted = adoptedIn(effect);
+      if (adopted !== undefined) this.#addAdoption(adopted, datacenter, timestamp);
+      else if (!isRequest(effect)) {
+        this.#addSnapshot({ id, version: versionOf(effect), heldSince: new Map([[datacenter, timestamp]]) });
+      }
     }
   }
   #addSnapshot(snapshot: Snapshot): void {
@@ -168,7 +184,12 @@ export class AppendOrders {
     const changes = this.index.pin(name);
     const known = this.#orders.get(changes);
     const order = known ?? new AppendOrder(name, this.codec);
-    for (const position of changes.positionsAfter(Math.max(order.end, log.oldest))) order.add(log.at(position));
+    const after = Math.max(order.end, log.oldest);
+    // Only a datacenter's last addition matters, so a busy stream's entries needn't be read.
+    for (const position of changes.changesAfter(after).reverse()) {
+      if (!order.hasAppendAfter(log.headAt(position))) order.addChanges(log.at(position));
+    }
+    for (const position of changes.snapshotsAfter(after)) order.addSnapshots(log.at(position));
     order.end = this.index.end;
     if (known !== undefined) return order;
     for (const entry of unlogged) order.add(entry);

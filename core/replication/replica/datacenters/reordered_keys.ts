@@ -33,7 +33,7 @@ export function changesSince(
   const isRecent = (position: number) => position > log.oldest && log.headAt(position).timestamp >= timestamp;
   const changes = index.get(name);
   if (changes === undefined || index.keyless.some(isRecent)) return undefined;
-  const positions = new Set([...changes.positionsSince(0), ...changes.positionsAfter(0)].filter(isRecent));
+  const positions = new Set([...changes.positionsSince(0), ...changes.snapshotsAfter(0)].filter(isRecent));
   if (positions.size > REORDERED_MAX) return undefined;
   const entries = positions.values().map((position) => log.at(position)).toArray().sort(byTime);
   const ownOf = (effects: readonly Effect[]) => effects.filter((effect) => namesOf(effect).includes(name));

@@ -17,7 +17,7 @@ function stateOf(changes: KeyChanges): unknown {
     knownOverwrites: cacheOf(changes.overwrites, changes.knownOverwrites),
     knownSums: cacheOf(changes.sums, changes.knownSums),
     knownOrdered: cacheOf(changes.ordered, changes.knownOrdered),
-    derived: [changes.lifetimeEnd, changes.isOver, changes.positionsAfter(0), changes.isOnlyOf(64, Infinity)],
+    derived: [changes.lifetimeEnd, changes.isOver, changes.changesAfter(0), changes.isOnlyOf(64, Infinity)],
     expirations: [0, 1, 2].map((datacenter) => changes.expirationWithout(datacenter)),
   };
 }
