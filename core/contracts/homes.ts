@@ -39,12 +39,27 @@ export interface HomeRule {
   readonly skipped: readonly string[];
   /** The time of the change, in Unix ms. It stays the same when the move ends. */
   readonly at: number;
+  /** Undefined unless the rule has successors, or is moving away from a rule that had them. */
+  readonly failover?: Failover | undefined;
+}
+/** What lets the keys of a rule survive their home (docs/internals/failover.md). */
+export interface Failover {
+  /** The node that has made the change. With `HomeRule.at`, it is the change's ballot. */
+  readonly by: string;
+  /** The two datacenters of `--then`, in their order; or none. */
+  readonly successors: readonly string[];
+  /** The one datacenter whose writes count during the move; null if all do. */
+  readonly writer: string | null;
+  /** The datacenters whose copies may have writes that never counted. None of them can take over. */
+  readonly stale: readonly string[];
 }
 
 /** What an operator asks for. A `home` of null removes the rule. */
 export interface HomeChange extends Pick<HomeRule, "keys" | "home"> {
   /** True if the change may leave out the datacenters that are unreachable. */
   readonly isForced: boolean;
+  /** If undefined, a rule that has successors keeps its three datacenters. */
+  readonly successors?: readonly string[] | undefined;
 }
 /** `former` is the rule's last home: null without one, and undefined if it was moving. */
 export type HomeOutcome =
@@ -74,6 +89,9 @@ export function ruleOf({ name, value, at }: Definition): HomeRule {
   return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
 }
 
+export function successorsOf(rule: HomeRule | undefined): readonly string[] {
+  return rule?.failover?.successors ?? [];
+}
 export function isRemoved({ home, isMoving }: HomeRule): boolean {
   return home === null && !isMoving;
 }
