@@ -13,6 +13,8 @@ interface Flags {
   prefix: string;
   db: number;
   all: true;
+  from: string;
+  then: string;
   undo: true;
   force: true;
   list: true;
@@ -30,17 +32,26 @@ const changeFlags: readonly FlagRow[] = [
   { long: "undo", doc: "remove the rule" },
   { long: "force", doc: "leave out unreachable datacenters, and the writes that they haven't sent yet" },
 ];
+const homeFlags: readonly FlagRow[] = [
+  { long: "from", argument: textArgument("a datacenter"), doc: "all rules whose home is this datacenter" },
+  {
+    long: "then",
+    argument: textArgument("two datacenters, such as us,ap, or none"),
+    doc: "the two datacenters that take over if the home is lost, or none",
+  },
+];
 
 export const home: Command<Flags> = commandFor("set");
 export const merge: Command<Flags> = commandFor("merge");
 
 function commandFor(action: "set" | "merge"): Command<Flags> {
   const namesHome = ({ undo }: Partial<Flags>) => action === "set" && !undo;
+  const flags = [...changeFlags, ...action === "set" ? homeFlags : []];
   return {
     operandsWith: (given) =>
       given.list ? [] : [...keyFlagsIn(given) > 0 ? [] : ["PREFIX"], ...namesHome(given) ? ["DATACENTER"] : []],
     flags: [
-      ...changeFlags,
+      ...flags,
       { long: "list", doc: "print the rules, and change none" },
       { long: "json", doc: "print the result as JSON" },
     ],
@@ -51,10 +62,11 @@ function commandFor(action: "set" | "merge"): Command<Flags> {
       const print = (body: unknown, lines: readonly string[]) =>
         console.log(given.json ? JSON.stringify(body) : lines.map(printable).join("\n"));
       if (given.list) {
-        refuseFlags(given, changeFlags, "can't be used with --list");
+        refuseFlags(given, flags, "can't be used with --list");
         const body = await ask(client, "/homes", homesBody);
         print(body, body.rules.length === 0 ? ["no keys have a home"] : body.rules.map(({ text }) => text));
       } else {
+        if (given.undo && given.then !== undefined) throw new FlagError("--then can't be used with --undo");
         const query = queryOf(given);
         if (namesHome(given)) query.set("datacenter", given.operands!.at(-1)!);
         const body = await ask(client, `/homes/${given.undo ? "remove" : action}?${query}`, homeChangeBody);
@@ -65,13 +77,17 @@ function commandFor(action: "set" | "merge"): Command<Flags> {
   };
 }
 
-function keyFlagsIn({ prefix, db, all }: Partial<Flags>): number {
-  return [prefix, db, all].filter((flag) => flag !== undefined).length;
+function keyFlagsIn({ prefix, db, all, from }: Partial<Flags>): number {
+  return [prefix, db, all, from].filter((flag) => flag !== undefined).length;
 }
 
 function queryOf(given: Partial<Flags>): URLSearchParams {
-  const { operands = [], db, all, force, prefix = operands[0]! } = given;
-  if (keyFlagsIn(given) > 1) throw new FlagError("expected only one of --prefix, --db and --all");
+  const { operands = [], db, all, from, then, force, prefix = operands[0]! } = given;
+  if (keyFlagsIn(given) > 1) {
+    throw new FlagError(
+      `expected only one of --prefix, --db${from === undefined ? " and --all" : ", --all and --from"}`,
+    );
+  }
   if (keyFlagsIn(given) === 0 && prefix.endsWith("*")) {
     const instead = /^\*+$/.test(prefix) ? "use --all" : "leave out the *";
     throw new FlagError(
@@ -79,7 +95,8 @@ function queryOf(given: Partial<Flags>): URLSearchParams {
     );
   }
   return new URLSearchParams({
-    ...all ? { all: "" } : db === undefined ? { prefix } : { db: String(db) },
+    ...then !== undefined && { then },
+    ...from !== undefined ? { from } : all ? { all: "" } : db === undefined ? { prefix } : { db: String(db) },
     ...force && { force: "true" },
   });
 }

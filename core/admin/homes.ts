@@ -9,6 +9,7 @@ import {
   MERGED,
   printableStartOf,
   ruleNameOf,
+  successorsOf,
   textOfPrefix,
 } from "../contracts/homes.ts";
 import { duration } from "../lib/amounts.ts";
@@ -28,6 +29,7 @@ export function showHomes({ node }: AdminCall): Response {
     ...rule.keys.type === "database" && { db: rule.keys.database },
     home: rule.home || null,
     merged: rule.home === MERGED,
+    ...successorsOf(rule).length > 0 && { successors: [...successorsOf(rule)], stale: [...rule.failover!.stale] },
     moving: rule.isMoving,
     skipped: [...rule.skipped],
     time: rule.at,
@@ -42,63 +44,98 @@ export function inOrder(rules: readonly HomeRule[]): HomeRule[] {
   return rules.toSorted((a, b) => rank(a) - rank(b) || (ruleNameOf(a.keys) < ruleNameOf(b.keys) ? -1 : 1));
 }
 
-export function describeRule({ keys, home, isMoving }: HomeRule, awaited: readonly string[] = []): string {
-  const what = describeKeys(keys);
-  if (!isMoving) return home === MERGED ? `all datacenters merge ${what}` : `${home} is the home of ${what}`;
-
+export function describeRule(rule: HomeRule, awaited: readonly string[] = []): string {
+  const [{ keys, home, isMoving, closure }, what] = [rule, describeKeys(rule.keys)];
+  if (!isMoving) {
+    return home === MERGED
+      ? `all datacenters merge ${what}`
+      : `${home} is the home of ${what}${describeSuccessors(rule)}`;
+  }
+  if (closure === "frozen") return `the datacenters are choosing the home of ${what}`;
   const wait = awaited.length > 0 ? `; the move waits for ${awaited.join(" and ")}` : "";
   return `the home of ${what} is ${isDatacenter(home) ? `moving to ${home}` : "being removed"}${wait}`;
 }
 
+function describeSuccessors(rule: HomeRule | undefined): string {
+  const names = successorsOf(rule).map((name) =>
+    rule!.failover!.stale.includes(name) ? `${name} (once it has caught up)` : name
+  );
+  return names.length === 0 ? "" : `, then ${names.join(", ")}`;
+}
+
 export async function changeHome({ node, args: [action], query, client }: AdminCall): Promise<Response> {
   if (!["set", "merge", "remove"].includes(action!)) return badValue("action", action!, "set, merge or remove");
-  const [keys, datacenter] = [keysIn(query, node), query.get("datacenter")];
-  if (keys instanceof Response) return keys;
+  const [all, datacenter, then] = [keysIn(query, node), query.get("datacenter"), query.get("then")];
+  if (all instanceof Response) return all;
   if (action === "set" ? !datacenter : datacenter !== null) {
     return text(`expected ${action === "set" ? "" : "no "}&datacenter=NAME\n`, 400);
   }
-  const home = action === "merge" ? MERGED : datacenter;
-
+  if (action !== "set" && then !== null) return text("expected no &then=, because the keys get no home\n", 400);
   const isForced = query.get("force") ?? "false";
   if (!["", "true", "false"].includes(isForced)) return badValue("force", isForced, "true or false");
-  const change = { keys, home, isForced: isForced !== "false" };
-  const before = node.homes.rules.find((rule) => ruleNameOf(rule.keys) === ruleNameOf(keys));
+  const successors = then === "none" ? [] : then?.split(",").map((name) => name.trim());
+  if (successors?.includes("")) return badValue("then", then!, "two datacenters, such as us,ap, or none");
+  const home = action === "merge" ? MERGED : datacenter;
+  const changes = all.map((keys) => ({ keys, home, successors, isForced: isForced !== "false" }));
+  const results = await Promise.all(changes.map((change) => run(change, node, client ?? "the stats port")));
+  const [bodies, failures] = [
+    results.filter((one) => typeof one !== "string"),
+    results.filter((one) => typeof one === "string"),
+  ];
+  const lines = [...new Set(bodies.flatMap(({ lines }) => lines))];
+  if (failures.length > 0) return text(`${[...new Set(failures), ...lines].join("; ")}\n`, 409);
+  return json({ ...bodies[0]!, lines } satisfies HomeChangeBody);
+}
+
+/** Resolves with a text if the change fails. */
+async function run(change: HomeChange, node: AdminNode, client: string): Promise<HomeChangeBody | string> {
+  const find = () => node.homes.rules.find((rule) => ruleNameOf(rule.keys) === ruleNameOf(change.keys));
+  const before = find();
   const overdue = Promise.withResolvers<HomeOutcome>();
   const cancel = node.clock.after(CHANGE_MS, () => overdue.resolve(OVERDUE));
-  const outcome = await Promise.race([node.homeMoves.change(change, client ?? "the stats port"), overdue.promise])
-    .finally(cancel);
-  if ("failure" in outcome) return text(`${outcome.failure}\n`, 409);
-  const [former, { skipped }] = [isDatacenter(outcome.former) ? outcome.former : null, outcome];
+  const outcome = await Promise.race([node.homeMoves.change(change, client), overdue.promise]).finally(cancel);
+  if ("failure" in outcome) return outcome.failure;
+  const [former, { skipped }, after] = [isDatacenter(outcome.former) ? outcome.former : null, outcome, find()];
 
   // Only the former home has taken writes, unless it got the keys by force itself.
-  const missing = skipped.filter((name) => former === null || name === former || before?.skipped.includes(name))
+  const isWhole = successorsOf(before).length > 0 && successorsOf(after).length > 0;
+  const missing = skipped.filter((name) =>
+    !isWhole && (former === null || name === former || before?.skipped.includes(name))
+  )
     .map((datacenter) => ({
       datacenter,
       last_contact_ms: node.datacenters.links.find((link) => link.datacenter === datacenter)?.silentMs || null,
     }));
-  const result = { home: datacenter, former, skipped: [...skipped], missing };
-  return json({ ...result, lines: describeChange(change, result) } satisfies HomeChangeBody);
+  const result = { home: change.home || null, former, skipped: [...skipped], missing };
+  return { ...result, lines: describeChange(change, result, after) };
 }
 
-function keysIn(query: URLSearchParams, { options, parts }: AdminNode): HomeKeys | Response {
-  const [prefix, db] = [query.get("prefix"), query.get("db")];
-  if (["prefix", "db", "all"].filter((name) => query.has(name)).length !== 1) {
-    return text("expected one of ?prefix=TEXT, ?db=NUMBER and ?all\n", 400);
+function keysIn(query: URLSearchParams, { options, parts, homes }: AdminNode): readonly HomeKeys[] | Response {
+  const [prefix, db, from] = [query.get("prefix"), query.get("db"), query.get("from")];
+  if (["prefix", "db", "all", "from"].filter((name) => query.has(name)).length !== 1) {
+    return text("expected one of ?prefix=TEXT, ?db=NUMBER, ?all and ?from=DATACENTER\n", 400);
+  }
+  if (from !== null) {
+    const rules = inOrder(homes.rules).filter(({ home }) => isDatacenter(home) && home === from);
+    return rules.length > 0
+      ? rules.map(({ keys }) => keys)
+      : text(`${JSON.stringify(from)} is the home of no keys\n`, 409);
   }
   if (prefix !== null) {
     // Errors and findings name the prefix in a command to paste.
     if (printableStartOf(prefix) !== prefix) return badValue("prefix", prefix, "printable characters in UTF-8");
-    return { type: "prefix", prefix: decodeLatin1(encode(prefix)) };
+    return [{ type: "prefix", prefix: decodeLatin1(encode(prefix)) }];
   }
-  if (db === null) return { type: "all" };
+  if (db === null) return [{ type: "all" }];
   if (parts.protocol.name === "memcached") return text("db: Memcached has no databases; use a prefix or --all\n", 400);
   const database = parseInteger("db", db, 0, options.databases - 1);
-  return database instanceof Response ? database : { type: "database", database };
+  return database instanceof Response ? database : [{ type: "database", database }];
 }
 
 function describeChange(
-  { keys, home, isForced }: HomeChange,
+  { keys, home, successors, isForced }: HomeChange,
   { former, skipped, missing }: Pick<HomeChangeBody, "former" | "skipped" | "missing">,
+  rule: HomeRule | undefined,
 ): string[] {
   const what = describeKeys(keys);
   const done = home === null
@@ -106,13 +143,21 @@ function describeChange(
     : home === MERGED
     ? `all datacenters now read, write and merge ${what}`
     : former === null || former === home
-    ? `${home} is ${former === null ? "now" : "already"} the home of ${what}`
-    : `moved the home of ${what} from ${former} to ${home}`;
-  if (!isForced) return [done];
+    ? `${home} is ${
+      former === null ? "now " : isForced || successors !== undefined ? "" : "already "
+    }the home of ${what}${describeSuccessors(rule)}`
+    : `moved the home of ${what} from ${former} to ${home}${describeSuccessors(rule)}`;
+  if (!isForced || (former === home && skipped.length === 0)) return [done];
   if (skipped.length === 0) return [done, "all datacenters took part, so no write is missing"];
   return [
     `${done}, without ${skipped.join(" and ")}`,
-    ...missing.length === 0 ? [`the former home ${former} took part, so no write is missing`] : [],
+    ...missing.length === 0
+      ? [
+        successorsOf(rule).length > 0
+          ? "no write is missing"
+          : `the former home ${former} took part, so no write is missing`,
+      ]
+      : [],
     ...missing.flatMap(({ datacenter, last_contact_ms: ms }) => [
       `may be missing: the writes to these keys that ${datacenter} hadn't sent yet` +
       (ms === null ? "" : ` (last contact ${duration(ms)} ago)`),

@@ -3,7 +3,7 @@
  * The same table has the rules that let all datacenters write keys, and merge them. Rules are definitions in the
  * cluster's state.
  */
-import { array, boolean, nullable, parse, string, tuple } from "valibot";
+import { array, boolean, nullable, parse, string, tuple, union } from "valibot";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import type { Definition } from "./cluster_state.ts";
 import { EVICTED } from "./eviction_marks.ts";
@@ -15,6 +15,9 @@ export const HOME = "home";
  * up to its time that still count.
  */
 export const KEPT_HOMES = "kept homes";
+/** The kinds of the definitions that a failover adds (failover.ts). */
+export const FREEZE = "home freeze";
+export const GAPS = "home gaps";
 
 /** The `home` of a rule whose keys are merged. No datacenter has this name. */
 export const MERGED = "";
@@ -22,6 +25,8 @@ export const MERGED = "";
 export const PREFIX_BYTES_MAX = 256;
 /** Requests wait this long for moving keys, and then fail. A move that doesn't begin by then holds them no longer. */
 export const HOLD_MS = 5_000;
+/** A home runs no write that may have left another datacenter longer ago than this. A forced move waits that long. */
+export const DELAY_MS_MAX = 2_500;
 
 /** The keys of a rule. A prefix has a character for each byte, and applies in all databases. */
 export type HomeKeys =
@@ -41,6 +46,11 @@ export interface HomeRule {
   readonly at: number;
   /** Undefined unless the rule has successors, or is moving away from a rule that had them. */
   readonly failover?: Failover | undefined;
+  /**
+   * Why the rule counts as moving, although it isn't stored so. `frozen`: a round is about to replace it. `isolated`: its
+   * home is here, and reaches neither successor. `unasked`: its home is here, and has heard from no other since its start.
+   */
+  readonly closure?: "frozen" | "isolated" | "unasked" | undefined;
 }
 /** What lets the keys of a rule survive their home (docs/internals/failover.md). */
 export interface Failover {
@@ -75,18 +85,27 @@ export function keysOfRule(name: string): HomeKeys {
   return name === "all" ? { type: "all" } : { type: "database", database: Number(name.slice("db ".length)) };
 }
 
-const valueSchema = tuple([nullable(string()), array(string()), boolean()]);
+const names = array(string());
+const valueSchema = union([
+  tuple([nullable(string()), names, boolean()]),
+  tuple([string(), nullable(string()), names, names, boolean(), nullable(string()), names]),
+]);
 
 /**
- * Of two changes with the same time, the greater text wins (precedence.ts). The flag is last, so the end of a move
+ * Of two changes with the same time, the greater text wins (precedence.ts). What the end of a move changes is last, so it
  * follows its own beginning, and overtakes no other change.
  */
-export function definitionOf({ keys, home, isMoving, skipped, at }: HomeRule): Definition {
-  return { kind: HOME, name: ruleNameOf(keys), value: JSON.stringify([home, skipped, !isMoving]), at, since: 0 };
+export function definitionOf({ keys, home, isMoving, skipped, at, failover }: HomeRule): Definition {
+  const value = failover === undefined
+    ? [home, skipped, !isMoving]
+    : [failover.by, home, failover.successors, skipped, !isMoving, failover.writer, failover.stale];
+  return { kind: HOME, name: ruleNameOf(keys), value: JSON.stringify(value), at, since: 0 };
 }
 export function ruleOf({ name, value, at }: Definition): HomeRule {
-  const [home, skipped, hasArrived] = parse(valueSchema, JSON.parse(value!));
-  return { keys: keysOfRule(name), home, isMoving: !hasArrived, skipped, at };
+  const [keys, fields] = [keysOfRule(name), parse(valueSchema, JSON.parse(value!))];
+  if (fields.length === 3) return { keys, home: fields[0], skipped: fields[1], isMoving: !fields[2], at };
+  const [by, home, successors, skipped, hasArrived, writer, stale] = fields;
+  return { keys, home, isMoving: !hasArrived, skipped, at, failover: { by, successors, writer, stale } };
 }
 
 export function successorsOf(rule: HomeRule | undefined): readonly string[] {
@@ -104,7 +123,7 @@ export function isDatacenter(home: HomeRule["home"] | undefined): home is string
 }
 /** True for a rule, for the record of the kept ones, and for the marks that a move relies on. */
 export function concernsHomes({ kind }: Definition): boolean {
-  return kind === HOME || kind === KEPT_HOMES || kind === EVICTED;
+  return [HOME, KEPT_HOMES, EVICTED, FREEZE, GAPS].includes(kind);
 }
 
 /** True if any of the rules among these definitions gives keys a home. */

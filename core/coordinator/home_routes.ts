@@ -4,6 +4,7 @@
  * treatment.
  */
 import { awayKeysBy } from "../contracts/away_keys.ts";
+import { failsOver } from "../contracts/failover.ts";
 import { describeKeys, homeCommand, type HomeRule, type HomeTable, restricts, ruleNameOf } from "../contracts/homes.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
@@ -21,6 +22,7 @@ import { Consistency } from "../pipeline/consistency.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
 import { Access, Merge, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
+import { isolated } from "../replication/requests/request_failures.ts";
 
 export interface HomeRouteParts {
   readonly protocol: Protocol;
@@ -132,7 +134,9 @@ export class HomeRoutes {
   flushRoutesOf(request: Request, client: Client): readonly Route[] | Failure | undefined {
     if (request.command.routing !== Routing.AllNodes || !emptiesKeys(request)) return undefined;
     if (!(this.#find(request, client) instanceof TwoHomes)) return undefined;
-    return this.#routesTo(rulesOfFlush(request, this.#table), request, client);
+    const rules = rulesOfFlush(request, this.#table);
+    // It would run at one of the homes, whose writes don't count for the keys that fail over from another.
+    return rules.some(failsOver) ? undefined : this.#routesTo(rules, request, client);
   }
   /**
    * True for SCAN, KEYS and DBSIZE at a quorum level. A snapshot is of this datacenter's copy, so that backups work while
@@ -180,7 +184,8 @@ export class HomeRoutes {
       return found === undefined || route === watchedKeys.route ? watchedKeys.route : watchedElsewhere;
     }
     const state = route === undefined ? "up" : this.#parts.stateOf(route);
-    if (state === "up") return route;
+    // The request waits for the successor.
+    if (state === "up" || (state === "down" && failsOver(found!) && !isLocalRead)) return route;
     return isLocalRead ? undefined : this.#unreachable(found!, state);
   }
   /** The route of the keys that a request names, whatever its client and the state of their home. */
@@ -240,6 +245,8 @@ export class HomeRoutes {
   }
 
   #moving(rule: HomeRule): Failure {
+    if (rule.closure === "isolated") return isolated(rule, false);
+    if (rule.closure === "unasked") return unasked(rule);
     const awaited = this.#parts.awaitedBy(rule);
     const remedy = awaited.length === 0 ? "" : `. The move waits for ${awaited.join(" and ")}; to finish it without: ` +
       `${homeCommand(rule.keys, rule.home)} --force`;
@@ -254,6 +261,14 @@ export class HomeRoutes {
       `${condition}: ${homeCommand(keys, this.#parts.datacenter())}${flag}`;
     return new Failure(FailureKind.State, "Dynomite", text);
   }
+}
+
+function unasked({ keys, home }: HomeRule): Failure {
+  const text = `Datacenter ${home} has started, and no other one has confirmed that it is still the home of ` +
+    `${
+      describeKeys(keys)
+    }; the request was not executed. If the others are lost: dynomite home --from ${home} ${home} --force`;
+  return new Failure(FailureKind.State, "Dynomite", text);
 }
 
 function twoHomes({ first, second }: TwoHomes): Failure {

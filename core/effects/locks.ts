@@ -26,9 +26,28 @@ export function extraMsOf(byteCount: number): number {
   return byteCount < LARGE_STEP_BYTES ? 0 : byteCount / SLOW_BYTES_PER_MS;
 }
 
-/** The hash with the records of a log. */
-export function recordsOf(log: number): KeyName {
-  return { database: LOCKS_DATABASE, key: `dynomite:transactions:${log}` };
+/** The hash with the records of a log. Those of transactions with a tag have one for each tag. */
+export function recordsOf(log: number, tag?: string): KeyName {
+  return { database: LOCKS_DATABASE, key: `dynomite:transactions:${log}${tag === undefined ? "" : `@${tag}`}` };
+}
+/**
+ * The id of a transaction whose keys can fail over. Its records go to the other datacenters, and belong to the one that
+ * serves the rule with this `tag` (docs/internals/failover.md). `datacenter` is where it begins.
+ */
+export function withTag(transaction: string, tag: string, datacenter: number): string {
+  return `${transaction}/${datacenter}@${tag}`;
+}
+/** The tag of a transaction's id, or of the key of its record. */
+export function tagIn(name: string): string | undefined {
+  const at = name.indexOf("@");
+  return at < 0 ? undefined : name.slice(at + 1);
+}
+export function isBegunIn(transaction: string, datacenter: number): boolean {
+  return transaction.includes(`/${datacenter}@`);
+}
+/** True if the effect changes the record of a transaction with a tag. */
+export function isSharedRecord({ database, keys, elements }: Effect): boolean {
+  return database === LOCKS_DATABASE && elements.length === 0 && tagIn(keys[0]!) !== undefined;
 }
 
 export interface ExpiringKey extends KeyName {

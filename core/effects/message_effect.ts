@@ -20,6 +20,10 @@ export function messageEffect(bytes: Uint8Array, database: number, isLocal: bool
   return { kind, bytes, database, keys: KEYS, elements: [], readsOtherKeys: false };
 }
 
+/** True if the effect changes no client's key. */
+export function isPseudo({ keys }: Effect): boolean {
+  return Object.values<string>(PseudoKey).includes(keys[0]!);
+}
 export function isMessage({ keys }: Effect): boolean {
   return keys[0] === KEYS[0];
 }

@@ -219,7 +219,9 @@ export const homesBody = looseObject({
     /** Null if the keys are merged, and while the rule is being removed. */
     home: nullable(string()),
     merged: optional(boolean()),
-
+    /** The datacenters that take over, and those that can't until they have caught up. Absent without `--then`. */
+    successors: optional(array(string())),
+    stale: optional(array(string())),
     moving: boolean(),
     /** The datacenters that a forced change has left out. */
     skipped: array(string()),

@@ -40,33 +40,43 @@ export interface RulesPlan {
 }
 
 const keysOf = ({ name }: SavedRule) => describeKeys(keysOfRule(name));
-const stateOf = (home: string | undefined) =>
-  home === undefined ? "no rule" : home === MERGED ? "merged" : `home ${home}`;
+function stateOf(rule: SavedRule | undefined): string {
+  if (rule === undefined) return "no rule";
+  return rule.home === MERGED
+    ? "merged"
+    : `home ${rule.home}${rule.successors ? ` then ${rule.successors.join(",")}` : ""}`;
+}
 
 export function planRules(saved: readonly SavedRule[], cluster: RulesTarget, choice: RulesChoice): RulesPlan {
-  const own = new Map(cluster.rules.map(({ name, home }) => [name, home]));
+  const own = new Map(cluster.rules.map((rule) => [rule.name, rule]));
   const isDatacenter = (home: string | undefined) => home !== undefined && cluster.datacenters.includes(home);
   // An operator chooses the replacement by giving it one of the missing home's rules.
   const replacementOf = (missing: string) =>
-    saved.filter(({ home }) => home === missing).map(({ name }) => own.get(name)).find(isDatacenter) ??
+    saved.filter(({ home }) => home === missing).map(({ name }) => own.get(name)?.home).find(isDatacenter) ??
       cluster.datacenters[0]!;
   const [changes, conflicts, notes]: [SavedRule[], string[], string[]] = [[], [], []];
   for (const rule of saved) {
     const home = rule.home === MERGED || isDatacenter(rule.home) ? rule.home : replacementOf(rule.home);
-    const current = own.get(rule.name);
-    if (current === rule.home) continue;
-    const difference = `  ${keysOf(rule)}: ${stateOf(rule.home)} in the backup, ${stateOf(current)} in the cluster`;
+    const missing = [rule.home, ...rule.successors ?? []].filter((name) => name !== MERGED && !isDatacenter(name));
+    const [current, restored] = [own.get(rule.name), missing.length === 0 ? rule : { name: rule.name, home }];
+    if (stateOf(current) === stateOf(rule)) continue;
+    const difference = `  ${keysOf(rule)}: ${stateOf(rule)} in the backup, ${stateOf(current)} in the cluster`;
     const needsChoice = current !== undefined || (home === MERGED && choice.isInUse);
-    if (current === home || choice.winner === "cluster") notes.push(`${difference}; not restored`);
+    // A restore takes no successors away.
+    const isKept = stateOf(current) === stateOf(restored) || (current?.home === home && !restored.successors);
+    if (isKept || choice.winner === "cluster") notes.push(`${difference}; not restored`);
     else if (needsChoice && choice.winner === undefined) conflicts.push(difference);
     else {
-      changes.push({ name: rule.name, home });
-      notes.push(`${difference}; restored${home === rule.home ? "" : ` with ${home}, as there is no ${rule.home}`}`);
+      changes.push(restored);
+      const how = `${home === rule.home ? "" : ` with ${home}`}${rule.successors ? " without successors" : ""}`;
+      notes.push(
+        `${difference}; restored${missing.length === 0 ? "" : `${how}, as there is no ${missing.join(" or ")}`}`,
+      );
     }
   }
   const names = new Set(saved.map(({ name }) => name));
   for (const rule of cluster.rules.filter(({ name }) => !names.has(name))) {
-    notes.push(`  ${keysOf(rule)}: no rule in the backup, ${stateOf(rule.home)} in the cluster; it stays`);
+    notes.push(`  ${keysOf(rule)}: no rule in the backup, ${stateOf(rule)} in the cluster; it stays`);
   }
   return {
     changes: changes.toSorted((a, b) => Number(a.home === MERGED) - Number(b.home === MERGED)),
@@ -118,13 +128,14 @@ export async function prepareRules(
 }
 
 /** Returns the reason if the node refuses. */
-async function setRule({ name, home }: SavedRule, admin: Admin): Promise<string | undefined> {
+async function setRule({ name, home, successors }: SavedRule, admin: Admin): Promise<string | undefined> {
   const keys = keysOfRule(name);
   const query = new URLSearchParams({
     ...keys.type === "prefix" && { prefix: textOfPrefix(keys.prefix) },
     ...keys.type === "database" && { db: String(keys.database) },
     ...keys.type === "all" && { all: "" },
     ...home !== MERGED && { datacenter: home },
+    ...successors && { then: successors.join(",") },
   });
   try {
     await admin.getObject(`/homes/${home === MERGED ? "merge" : "set"}?${query}`, homeChangeBody);

@@ -88,7 +88,7 @@ export class Attempt {
   readonly #ranges: Ranges;
   readonly #level: Consistency;
   readonly #watches: ByRange<RangeWatch>;
-  readonly #transaction: string;
+  #transaction: string;
   /** The keys still to be locked, by shard. All nodes lock shards in the same order, which prevents deadlocks. */
   #unlocked: [range: number, keys: KeyName[]][] = [];
   /** The shards that may hold this attempt's locks or record, each with the ticket that proves its locks. */
@@ -125,6 +125,7 @@ export class Attempt {
     const watched = [...this.#watches.values()].flatMap(({ watched }) => watched.keys);
     if (keys.length > KEYS_MAX && distinct(keys).length > KEYS_MAX) return tooMany;
     this.#discovered = discovered;
+    this.#transaction = this.#withTag([...keys, ...watched, ...discovered]);
     this.#probed = probed;
     this.#unlocked = [...this.#byRange([...keys, ...watched, ...discovered])].sort(([a], [b]) => a - b);
     if (mayTakeLong) this.#startRenewals();
@@ -157,6 +158,9 @@ export class Attempt {
     }
   }
 
+  #withTag(keys: readonly KeyName[]): string {
+    return this.#parts.router.withTag?.(this.#transaction, keys) ?? this.#transaction;
+  }
   #checkOutage(range: number, level: Consistency): void {
     if (!this.#parts.router.seemsUnavailable(range, level)) return;
     if (this.#probed.some((outage) => outage.range === range && outage.level === level)) return;
@@ -220,6 +224,7 @@ export class Attempt {
     await this.#lock();
     this.#discovered = distinct(this.#discovered.concat(keys));
     if (this.#discovered.length > KEYS_MAX) throw new Ended(tooMany);
+    if (this.#withTag(keys) !== this.#transaction) throw new Ended(new Restart(contended, this.#discovered));
     const replies = new Map<number, Uint8Array>();
     await all([...this.#byRange(keys)].map(async ([range, keys]) => {
       replies.set(range, await this.#lockRange(range, StepKind.TryLock, { commands: reads.get(range), keys }));

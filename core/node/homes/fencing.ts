@@ -16,6 +16,10 @@ export interface FencingPlan {
   readonly receivers: readonly string[];
   /** False if a datacenter is left out, because a conflict with it can't be settled. */
   readonly awaitsConflicts: boolean;
+  /** True if the keys aren't closed yet, so that transactions come and go. */
+  readonly ignoresLocks?: boolean;
+  /** Chooses the goal among all entries that a datacenter has. By default, it is each one's own. */
+  wants?(id: EntryId): boolean;
 }
 
 export type Fencing =
@@ -41,14 +45,17 @@ export function afterRound(
 ): Fencing {
   assert(state.stage !== "done" && askedIn(state, plan).every((name) => reports.has(name)), "a round asks all");
   const isBusy = (report: FenceReport | undefined) =>
-    report === undefined || report.hasLocks || (report.hasConflicts && plan.awaitsConflicts);
+    report === undefined || (report.hasLocks && !plan.ignoresLocks) || (report.hasConflicts && plan.awaitsConflicts);
   const busy = [...reports.keys()].filter((name) => isBusy(reports.get(name)));
   if (busy.length > 0) return { stage: "closing", awaited: busy };
-  const goal = state.stage === "arriving" ? state.goal : new Map([...reports].map(([name, one]) => [name, one!.own]));
+  const goalOf = ({ own, merged }: FenceReport) => plan.wants ? [...own, ...merged].filter(plan.wants) : own;
+  const goal = state.stage === "arriving"
+    ? state.goal
+    : new Map([...reports].map(([name, one]) => [name, goalOf(one!)]));
   const awaited = plan.receivers.filter((name) => {
-    const merged = reports.get(name)?.merged;
-    const version = new VersionVector(merged);
-    return merged !== undefined &&
+    const report = reports.get(name);
+    const version = new VersionVector(report && [...report.own, ...report.merged]);
+    return report !== undefined &&
       [...goal].some(([from, ids]) => from !== name && !ids.every((id) => version.has(id)));
   });
   return awaited.length === 0 ? { stage: "done", awaited: [] } : { stage: "arriving", awaited, goal };

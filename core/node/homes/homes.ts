@@ -1,14 +1,15 @@
 /** Makes this node's clients and primaries follow the rules for homes (docs/internals/homes.md). */
 import type { Definition } from "../../contracts/cluster_state.ts";
+import { type Ballot, closed, failsOver, freezeIn, gapMarkOf, rulesIn } from "../../contracts/failover.ts";
 import {
   describeKeys,
+  GAPS,
   HOLD_MS,
   type HomeRule,
   HomeTable,
   isRemoved,
   keysOfRule,
   ruleNameOf,
-  ruleOf,
 } from "../../contracts/homes.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import { type HomeRouteParts, HomeRoutes } from "../../coordinator/home_routes.ts";
@@ -35,15 +36,23 @@ export interface HomesNode {
   readonly time: { roundTripMsTo(datacenter: string): number | undefined };
   readonly topology: { readonly local: { readonly datacenter: string } };
   readonly parts: { readonly protocol: Protocol };
-  readonly logs: Pick<Replication, "routing" | "router" | "useHomes" | "stateOf">;
+  readonly logs: Pick<Replication, "routing" | "router" | "useHomes" | "setPreamble" | "stateOf">;
   readonly coordinator: Pick<Coordinator, "homes">;
   readonly gate: Pick<RequestGate, "holdMoving">;
   readonly ring: { moveBlocked(): void };
   readonly clients: { list(): readonly Pick<Client, "replies" | "watchedKeys">[] };
   readonly eventLog: EventRecorder;
-  readonly settings: { readonly state: { hasEvicted(datacenter: string): boolean } | undefined };
+  readonly settings: {
+    readonly state:
+      | {
+        readonly latestHome: number;
+        hasEvicted(datacenter: string): boolean;
+        putHome(definition: Definition): boolean;
+      }
+      | undefined;
+  };
   readonly homeTraffic: HomeRouteParts["traffic"];
-  readonly homeMoves: { awaitedBy(rule: HomeRule): readonly string[] };
+  readonly homeMoves: { awaitedBy(rule: HomeRule): readonly string[]; isIsolated(rule: HomeRule): boolean };
 }
 
 export class Homes {
@@ -51,6 +60,11 @@ export class Homes {
   readonly #planner: Pick<Planner, "levelOf" | "needsGuard">;
   /** By name, with the removed ones that haven't been dropped yet. */
   #rules: ReadonlyMap<string, HomeRule> = new Map();
+  #definitions: readonly Definition[] = [];
+  /** The rules that have a `closure` only for this node, by name. */
+  #closed: ReadonlyMap<string, HomeRule> = new Map();
+  /** False until this node knows that its datacenter wasn't replaced while it was down (start_check.ts). */
+  hasAsked = false;
   /** By name: the times of the moves that have been announced, but haven't begun. Only clients follow them. */
   readonly #announced = new Map<string, number>();
   /** By name: since when clients wait for the keys. */
@@ -76,14 +90,62 @@ export class Homes {
 
   /** To be called when the stored rules have changed, before any other message is handled. `text` tells them to peers. */
   use(definitions: readonly Definition[], text: string): void {
+    this.#definitions = definitions;
+    this.#rules = new Map(rulesIn(definitions).map((rule) => [ruleNameOf(rule.keys), rule]));
+    this.#node.logs.setPreamble(text);
+    this.#closed = this.#findClosed();
+    this.#apply();
+  }
+  #apply(): void {
     const { logs, parts: { protocol } } = this.#node;
-    this.#rules = new Map(definitions.map((definition) => [definition.name, ruleOf(definition)]));
-    const table = new HomeTable(this.rules);
-    const parts = { protocol, datacenter: () => logs.routing.datacenter, onLateWrite: this.#onLateWrite };
-    logs.useHomes(!table.hasHomes ? undefined : new HomeChecks(table, parts), text);
+    const table = new HomeTable([...new Map([...this.#rules, ...this.#closed]).values()]);
+    const datacenter = () => logs.routing.datacenter;
+    const parts = { protocol, datacenter, onLateWrite: this.#onLateWrite, markGaps: this.#markGaps };
+    logs.useHomes(!table.hasHomes ? undefined : new HomeChecks(table, parts));
     this.#route();
   }
 
+  // ---- Rules that this datacenter can't serve
+  get needsAnswer(): boolean {
+    return this.#closed.values().some(({ closure }) => closure === "unasked");
+  }
+  onAnswered(): void {
+    this.hasAsked = true;
+    this.#updateClosed();
+  }
+  #updateClosed(): void {
+    const found = this.#findClosed();
+    if ([...found.keys()].join() === [...this.#closed.keys()].join()) return;
+    this.#closed = found;
+    this.#apply();
+  }
+  #findClosed(): ReadonlyMap<string, HomeRule> {
+    const found = new Map<string, HomeRule>();
+    const { logs: { routing }, homeMoves } = this.#node;
+    let isIsolated: boolean | undefined;
+    for (const [name, rule] of this.#rules) {
+      if (rule.isMoving || rule.home !== routing.datacenter) continue;
+      if (!failsOver(rule) && !this.hasAsked) found.set(name, closed(rule, "unasked"));
+      if (failsOver(rule) && (isIsolated ??= homeMoves.isIsolated(rule))) found.set(name, closed(rule, "isolated"));
+    }
+    return found;
+  }
+
+  // ---- Failovers
+  /** The ballot of the latest round. */
+  get freeze(): Ballot | undefined {
+    return freezeIn(this.#definitions);
+  }
+  hasGapsSince(datacenter: string, time: number): boolean {
+    return this.#definitions.some(({ kind, name, at }) => kind === GAPS && name === datacenter && at > time);
+  }
+  readonly #markGaps = (): void => {
+    const { logs: { routing: { datacenter } }, settings: { state } } = this.#node;
+    const latest = Math.max(this.freeze?.at ?? 0, ...this.rules.map(({ at }) => at));
+    if (!this.hasGapsSince(datacenter, latest)) state!.putHome(gapMarkOf(datacenter, state!.latestHome + 1));
+  };
+
+  // ---- Clients
   /**
    * Holds new requests for the keys of a move with this time, and resolves when the earlier ones have their replies. So
    * no primary has to refuse a request, and pipelines keep their order.
@@ -108,6 +170,7 @@ export class Homes {
       this.#announced.delete(name);
     }
     if (overdue.length > 0) this.#route();
+    this.#updateClosed();
     if (this.#logged !== this.table) this.#logDistance();
     for (const [text, { count, at }] of this.#lateWrites) {
       if (now - at < LATE_MS) continue;
@@ -136,7 +199,7 @@ export class Homes {
 
   #route(): void {
     const { logs, coordinator, gate, ring, homeMoves, parts: { protocol } } = this.#node;
-    const rules = new Map(this.#rules);
+    const rules = new Map([...this.#rules, ...this.#closed]);
     for (const [name, at] of this.#announced) {
       if (at <= (rules.get(name)?.at ?? 0)) this.#announced.delete(name);
       else rules.set(name, { keys: keysOfRule(name), home: null, isMoving: true, skipped: [], at });

@@ -25,7 +25,7 @@ import type {
 } from "../../contracts/cluster_state.ts";
 import type { Credential } from "../../contracts/credential.ts";
 import { EVICTED, type EvictionMarks, markOf } from "../../contracts/eviction_marks.ts";
-import { concernsHomes, hasHomes, HOME } from "../../contracts/homes.ts";
+import { concernsHomes, hasHomes } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
 import type { Replica } from "../../contracts/replica.ts";
@@ -43,6 +43,7 @@ import {
   type Call,
   type Changes,
   type HomeCall,
+  isHomeCall,
   noticeOf,
   StateCalls,
 } from "./state_calls.ts";
@@ -99,7 +100,7 @@ export interface StateParts {
   onUsersChanged(): void;
   tagOf: DefinitionHost["tagOf"];
   createKeeper(host: DefinitionHost): DefinitionKeeper | undefined;
-  /** Called with all rules for homes as soon as one has changed. `text` must reach each peer before any other message. */
+  /** Called with all definitions that concern homes as soon as one has changed. `text` must reach each peer before any other message. */
   useHomes(definitions: readonly Definition[], text: string): void;
   /** Like `useHomes`, if no rule has changed. */
   setPreamble(text: string): void;
@@ -203,8 +204,8 @@ export class ClusterState implements StateChanges, EvictionMarks {
    * Changes the rule of a home. That takes no turn, because it needs the majorities of all datacenters, which its fence
    * asks (node/homes/home_moves.ts). Returns false if this node has a later change.
    */
-  putHome(definition: Definition): boolean {
-    return this.#mergeDefinitions([definition]);
+  putHome(...definitions: readonly Definition[]): boolean {
+    return this.#mergeDefinitions(definitions);
   }
   /** The time of the last change of any rule. */
   get latestHome(): number {
@@ -229,9 +230,8 @@ export class ClusterState implements StateChanges, EvictionMarks {
   }
   #useHomes(): void {
     const definitions = this.#definitions.all.filter(concernsHomes);
-    const rules = definitions.filter(({ kind }) => kind === HOME);
     for (const { kind, name } of definitions) if (kind === EVICTED) this.#evicted.add(name);
-    if (definitions.length > 0) this.#parts.useHomes(rules, noticeOf({ type: "homes", definitions }));
+    if (definitions.length > 0) this.#parts.useHomes(definitions, noticeOf({ type: "homes", definitions }));
   }
 
   // ---- Eviction
@@ -330,7 +330,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
       this.#mergeDefinitions(call.definitions);
       return { agrees: await this.isStored() };
     }
-    if (call.type === "home" || call.type === "drain") return await this.#parts.answerHome(call);
+    if (isHomeCall(call)) return await this.#parts.answerHome(call);
     if (call.type === "prepare" && this.#stage === "learning") await this.#learn();
     if (call.type !== "sync") return await this.#turns.answer(call, peer);
     if (call.changes !== undefined) this.merge(call.changes);

@@ -52,10 +52,20 @@ export type HomeCall =
     readonly type: "home";
     readonly name: string;
     readonly home: string | null;
+    readonly successors?: readonly string[] | undefined;
     readonly isForced: boolean;
     readonly client: string;
   }
-  | { readonly type: "drain"; readonly name: string; readonly at: number };
+  | { readonly type: "drain"; readonly name: string; readonly at: number }
+  /** The callee agrees if it knows that its datacenter wasn't replaced while it was down (node/homes/start_check.ts). */
+  | { readonly type: "asked" }
+  | FailoverCall;
+/** The callee agrees if the datacenter seems lost to it, or if it is running a round (node/homes/failovers.ts). */
+export type FailoverCall = { readonly type: "lost"; readonly datacenter: string } | { readonly type: "running" };
+
+export function isHomeCall(call: Call): call is HomeCall {
+  return ["home", "drain", "asked", "lost", "running"].includes(call.type);
+}
 
 export interface Answer {
   /** The callee's vote. */
@@ -84,8 +94,18 @@ const call = variant("type", [
   object({ type: literal("inspect") }),
   object({ type: literal("settle"), changes }),
   object({ type: literal("homes"), definitions: definitionsSchema }),
-  object({ type: literal("home"), name: string(), home: nullable(string()), isForced: boolean(), client: string() }),
+  object({
+    type: literal("home"),
+    name: string(),
+    home: nullable(string()),
+    successors: optional(array(string())),
+    isForced: boolean(),
+    client: string(),
+  }),
   object({ type: literal("drain"), name: string(), at: number() }),
+  object({ type: literal("asked") }),
+  object({ type: literal("lost"), datacenter: string() }),
+  object({ type: literal("running") }),
 ]);
 const answer = object({
   agrees: optional(boolean()),

@@ -1,5 +1,6 @@
 /** Decides which requests the primaries of this node may run, by the rules for homes. */
 import { awayKeysBy } from "../../contracts/away_keys.ts";
+import { writerOf } from "../../contracts/failover.ts";
 import { type HomeRule, HomeTable } from "../../contracts/homes.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
@@ -7,11 +8,12 @@ import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
 import { emptiesKeys, HomeFinder, type RequestHome, TwoHomes } from "../../frontend/home_finder.ts";
 import type { Protocol, RequestParser } from "../../frontend/protocol.ts";
 import { type Request, Routing } from "../../pipeline/request.ts";
+import { type FailoverCheckParts, FailoverChecks } from "./failover_checks.ts";
 import type { HomeHost } from "../replica/base/home_host.ts";
 
 export type HomeProtocol = Pick<Protocol, "findKeys" | "extentOf" | "createRequestParser">;
 
-export interface HomeCheckParts {
+export interface HomeCheckParts extends Pick<FailoverCheckParts, "markGaps"> {
   readonly protocol: HomeProtocol;
   /** The datacenter whose logs this node uses. */
   datacenter(): string;
@@ -22,6 +24,8 @@ export interface HomeCheckParts {
 export class HomeChecks implements HomeHost {
   readonly coversAllKeys: boolean;
   readonly mergesKeys: boolean;
+  readonly isUnasked: boolean;
+  readonly failover: FailoverChecks | undefined;
   readonly #table: HomeTable;
   /** The rules after the running moves. */
   readonly #next: HomeTable;
@@ -32,13 +36,18 @@ export class HomeChecks implements HomeHost {
 
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
-    this.coversAllKeys = !table.hasMerged && table.rules.every(({ isMoving }) => !isMoving);
-    this.mergesKeys = !this.coversAllKeys || table.rules.some(({ skipped }) => skipped.length > 0);
+    this.coversAllKeys = !table.hasMerged &&
+      table.rules.every((rule) => !rule.isMoving || masterIn(rule) !== undefined);
+    this.mergesKeys = !this.coversAllKeys || table.rules.some((rule) => masterIn(rule) === undefined);
+    this.isUnasked = table.rules.some(({ closure }) => closure === "unasked");
     this.#next = new HomeTable(table.rules.map((rule) => ({ ...rule, isMoving: false })));
     this.#awayFrom = awayKeysBy(table);
     this.#parts = parts;
     this.#finder = new HomeFinder(parts.protocol);
     this.#parser = parts.protocol.createRequestParser({ maxRequestBytes: Infinity });
+    const hasWriter = table.rules.some((rule) => writerOf(rule) !== undefined);
+    const parse = (command: ClientCommand) => command.request ?? this.#parse(command);
+    this.failover = hasWriter ? new FailoverChecks(table, { ...parts, parse }) : undefined;
   }
 
   serves(command: ClientCommand): boolean {
@@ -47,6 +56,13 @@ export class HomeChecks implements HomeHost {
     if (request === undefined) return true;
     const home = this.#finder.find(request, this.#table);
     return this.#isHere(home) || (home instanceof TwoHomes && emptiesKeys(request));
+  }
+  ruleOf(command: ClientCommand): HomeRule | undefined {
+    const request = command.request ?? this.#parse(command);
+    const found = request && this.#finder.find(request, this.#table);
+    return found instanceof TwoHomes
+      ? found.first
+      : found ?? (command.watched && this.#table.ofName(command.watched.keys[0]!));
   }
   /** Undefined for an empty command, and for those of the node itself that only its datastore understands. */
   #parse({ bytes, start, end, database }: ClientCommand): Request | undefined {
@@ -65,7 +81,7 @@ export class HomeChecks implements HomeHost {
   }
   isMoving(key: KeyName): boolean {
     const rules = key.database === ANY_KEY.database ? this.#table.rules : [this.#table.ofName(key)];
-    return rules.some((rule) => rule?.isMoving);
+    return rules.some((rule) => rule?.isMoving && (rule.closure ?? "frozen") === "frozen");
   }
 
   awayFrom(datacenter = this.#parts.datacenter(), withMerged = false): AwayKeys | undefined {
@@ -77,8 +93,8 @@ export class HomeChecks implements HomeHost {
   }
   masterOf(key: KeyName): "here" | "away" | undefined {
     const rule = this.#table.ofName(key);
-    if (rule === undefined || rule.isMoving || rule.skipped.length > 0) return undefined;
-    return this.#isHere(rule) ? "here" : "away";
+    const master = rule && masterIn(rule);
+    return master === undefined ? undefined : master === this.#parts.datacenter() ? "here" : "away";
   }
   willBeHomeOf(key: KeyName): boolean {
     return this.#next.ofName(key)?.home === this.#parts.datacenter();
@@ -90,7 +106,8 @@ export class HomeChecks implements HomeHost {
 
   onMerged(entries: readonly Entry[], datacenterOf: (entry: Entry) => string): void {
     const isForcedHere = (rule: HomeRule | undefined) =>
-      rule !== undefined && rule.skipped.length > 0 && rule.home === this.#parts.datacenter();
+      rule !== undefined && masterIn(rule) === undefined && rule.skipped.length > 0 &&
+      rule.home === this.#parts.datacenter();
     if (!this.#table.rules.some(isForcedHere)) return;
     for (const entry of entries.filter(({ request }) => request !== undefined)) {
       const from = datacenterOf(entry);
@@ -101,4 +118,11 @@ export class HomeChecks implements HomeHost {
       if (rule !== undefined) this.#parts.onLateWrite(rule, from);
     }
   }
+}
+
+/** The datacenter whose values of the rule's keys win every conflict; undefined if there is none. */
+function masterIn(rule: HomeRule): string | undefined {
+  const writer = writerOf(rule);
+  if (writer !== undefined) return rule.skipped.includes(writer) ? rule.home ?? undefined : writer;
+  return (rule.isMoving && rule.closure === undefined) || rule.skipped.length > 0 ? undefined : rule.home!;
 }

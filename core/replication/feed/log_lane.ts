@@ -1,9 +1,11 @@
 /** The entries that a feed has read from one log, and not yet passed on. */
 import { type FeedCodec, FeedGap, type LogPrefix } from "../../contracts/change_feed.ts";
 import { EffectList, isStaged } from "../../effects/effect_list.ts";
-import { addOperations, endOfEntry, timestampOf } from "../../effects/entry_codec.ts";
-import { LOCKS_DATABASE } from "../../effects/locks.ts";
+import { addOperations, endOfEntry, epochOf, timestampOf } from "../../effects/entry_codec.ts";
+import { isBegunIn, isSharedRecord, LOCKS_DATABASE } from "../../effects/locks.ts";
 import { Deque } from "../../lib/deque.ts";
+import { EffectKind } from "../../effects/effect.ts";
+import { datacenterOf } from "../cluster/epochs.ts";
 import { nameOf } from "../log/entry_log.ts";
 import { wallTimeOf } from "../log/hybrid_clock.ts";
 import { readRecord } from "../replica/transactions/part.ts";
@@ -70,6 +72,8 @@ export class LogLane {
   readonly flushes = new Deque<Change>();
   readonly #changes = new Deque<Change>();
   readonly #taken: Set<number>;
+  /** The epoch of the primary whose entries are being added. */
+  #epoch = 0;
 
   constructor({ taken, ...prefix }: LanePosition) {
     this.log = prefix.log;
@@ -95,6 +99,7 @@ export class LogLane {
   /** Adds the next entries. The lane keeps `bytes`. */
   append(bytes: Uint8Array, epoch: number, codec: FeedCodec): void {
     let { position } = this.read;
+    this.#epoch = epoch;
     for (let offset = 0; offset < bytes.length; offset = endOfEntry(bytes, offset)) {
       const change = new Change(this, ++position, Math.floor(wallTimeOf(timestampOf(bytes, offset))), bytes, offset);
       if (this.#taken.size === 0 || !this.#taken.has(position)) this.#classify(change, codec);
@@ -105,7 +110,7 @@ export class LogLane {
   }
   #classify(change: Change, codec: FeedCodec): void {
     for (const effects = change.read(this.effects); effects.next();) {
-      if (effects.database === LOCKS_DATABASE) change.step ??= stepOf(codec.readRecord(effects));
+      if (effects.database === LOCKS_DATABASE) change.step ??= this.#stepIn(change, effects, codec);
       else if (isStaged(effects)) throw new FeedGap("a large collection has taken the value of another datacenter");
       else if (!effects.hasKeys) {
         const flush = codec.describeFlush(effects);
@@ -116,6 +121,16 @@ export class LogLane {
     if (flushes !== undefined) this.flushes.push(change);
     if (step?.type === "prepare") this.prepares.add(step.transaction);
     else if (step !== undefined) this.outcomes.set(step.transaction, change);
+  }
+  /** Only the datacenter in which a transaction has begun is sure to log all its steps. */
+  #stepIn({ bytes, offset }: Change, effects: EffectList, codec: FeedCodec): Change["step"] {
+    const step = stepOf(codec.readRecord(effects));
+    if (!isSharedRecord(effects.current)) return step;
+    if (effects.kind === EffectKind.Overwrite) {
+      throw new FeedGap("a failover has ended transactions in another datacenter");
+    }
+    const [own, origin] = [datacenterOf(this.#epoch), datacenterOf(epochOf(bytes, offset))];
+    return step !== undefined && origin === own && isBegunIn(step.transaction, own) ? step : undefined;
   }
 
   /** True if the change can be passed on before the entries that precede it. */

@@ -42,6 +42,8 @@ class Contact {
   busyUntil = -Infinity;
   /** The peer's clock minus this node's, as of its last heartbeat. */
   offset: number | undefined;
+  /** Its last heartbeat wasn't sent before this time, and neither was any message that followed it. */
+  currentAt = -Infinity;
   /** Since when this node has sent the peer heartbeats without a stall. */
   sendsSince = Infinity;
   /** When the outbound link was last opened or reset. */
@@ -86,6 +88,10 @@ export class Contacts {
     // If one direction has failed before the other, the timeout began with the first.
     const leftMs = this.#timeout - Math.max(0, contact.unheardMs - REPORT_TICKS * this.#interval);
     return now - contact.heardAt > leftMs && this.#silentMs(peer, now) > leftMs;
+  }
+  /** How long the peer's last message may have been on its way, or waiting here. */
+  delayOf(peer: number, now: number): number {
+    return now - (this.#peers[peer]?.currentAt ?? -Infinity);
   }
   /** True if nothing arrives from the peer. */
   isSilent(peer: number, now: number): boolean {
@@ -204,6 +210,7 @@ export class Contacts {
     contact.hasDatastore = hasDatastore;
     const { sentAt, receiverTime = Infinity, silentMs } = echo;
     contact.offset = sentAt - now;
+    if (receiverTime <= now + 1) contact.currentAt = receiverTime;
     // The heartbeat may have been queued for long, and may be about a time in which this node sent nothing.
     const reportedAt = Math.min(receiverTime, now);
     const sendsSince = this.isOverdue(now) ? now : contact.sendsSince;

@@ -10,6 +10,7 @@
  */
 import { type Effect, EffectKind, isExpired, isSnapshot } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
+import { isSharedRecord } from "../../effects/locks.ts";
 import { isSharedMessage } from "../../effects/message_effect.ts";
 import { nameOf, toKeyName } from "./entry_log.ts";
 import type { StoredLog } from "./stored_log.ts";
@@ -119,7 +120,8 @@ export function changesOf({ effects }: Entry): readonly Effect[] {
 }
 /** The effects of an entry that are replicated to other datacenters. */
 export function effectsForOthers(effects: readonly Effect[]): readonly Effect[] {
-  const isLocal = (effect: Effect) => effect.kind === EffectKind.Exact && !isSharedMessage(effect);
+  const isLocal = (effect: Effect) =>
+    effect.kind === EffectKind.Exact && !isSharedMessage(effect) && !isSharedRecord(effect);
   return effects.some(isLocal) && !effects.some(isSnapshot) ? effects.filter((effect) => !isLocal(effect)) : effects;
 }
 /** FLUSHALL, FLUSHDB and SWAPDB name no keys. */

@@ -25,7 +25,7 @@ import {
 } from "../../effects/effect.ts";
 import { EffectList } from "../../effects/effect_list.ts";
 import { addEffects, addOperations, epochOf, positionOf, timestampOf } from "../../effects/entry_codec.ts";
-import { LOCKS_DATABASE } from "../../effects/locks.ts";
+import { isSharedRecord, LOCKS_DATABASE } from "../../effects/locks.ts";
 import { PseudoKey } from "../../effects/message_effect.ts";
 import type { PartCodec } from "../../effects/parts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
@@ -84,7 +84,10 @@ export class Survivors {
     const raise = (other: Fate) => void (fate = Math.max(fate, other) as Fate);
     while (effects.next()) {
       const isExact = effects.kind === EffectKind.Exact;
-      if (effects.database === LOCKS_DATABASE) continue;
+      if (effects.database === LOCKS_DATABASE) {
+        if (isSharedRecord(effects.current)) raise(Fate.Repairable);
+        continue;
+      }
       if (epoch !== undefined && isValue(effects)) {
         const newer = this.#snapshots.get(nameIn(effects));
         if (newer?.has({ epoch, position: positionOf(bytes, offset) })) continue;

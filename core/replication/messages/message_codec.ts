@@ -83,6 +83,7 @@ const outcome = union<Outcome>({
   queued: {},
   notAtHome: {},
   backlogFull: {},
+  unwitnessed: {},
 });
 
 /** `Progress` on the wire: the followers' resync rates come last. */

@@ -587,7 +587,9 @@ export type Outcome =
   /** Not executed: one of the keys has another home, or is moving. The rule has reached the coordinator by now. */
   | { readonly type: "notAtHome" }
   /** Not executed: the backlog for another datacenter has no room for this write to a merged key. */
-  | { readonly type: "backlogFull" };
+  | { readonly type: "backlogFull" }
+  /** Executed, but the keys were closed before another datacenter had confirmed that. */
+  | { readonly type: "unwitnessed" };
 
 /** True for the messages that others may overtake on the way to another datacenter. They keep their own order. */
 export function isBulk({ type }: Message): boolean {

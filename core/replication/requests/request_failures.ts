@@ -1,4 +1,5 @@
 /** The errors that clients receive when a request to a replication log fails. */
+import { describeKeys, homeCommand, type HomeRule } from "../../contracts/homes.ts";
 import { Consistency, majority } from "../../pipeline/consistency.ts";
 import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
@@ -49,6 +50,16 @@ export function notAtHome(wasSent: boolean): Failure {
   return wasSent
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
     : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, AWAY_ACTION);
+}
+/** The error for a request at a home that reaches neither successor. `wasSent` is as for `locked`. */
+export function isolated({ keys, home, failover }: HomeRule, wasSent: boolean): Failure {
+  const text = `Datacenter ${home}, the home of ${describeKeys(keys)}, reaches neither ${
+    failover!.successors.join(" nor ")
+  }`;
+  const remedy = `If both are lost: ${homeCommand(keys, home)} --then none --force`;
+  return wasSent
+    ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
+    : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed. ${remedy}`);
 }
 /** The error for a write to a merged key that couldn't be kept for another datacenter. `wasSent` is as for `locked`. */
 export function backlogFull(wasSent: boolean): Failure {

@@ -10,6 +10,13 @@ export interface HomesBug extends PlantedBug<ViolationKind> {
 const FENCING = "../node/homes/fencing.ts";
 /** A drain hides most of these bugs, except when it times out. */
 const HASTY = { store: "file", isContended: true, skipsDrain: true } as const;
+const FAILOVER: Partial<Plan> = {
+  mode: "failover",
+  nodes: [1, 1, 1],
+  store: "file",
+  isContended: true,
+  faults: ["cut"],
+};
 
 export const bugs: readonly HomesBug[] = [
   {
@@ -32,8 +39,20 @@ export const bugs: readonly HomesBug[] = [
   },
   {
     description: "the fence ignores locks",
-    edits: [[FENCING, "report.hasLocks ||", ""]],
+    edits: [[FENCING, "(report.hasLocks && !plan.ignoresLocks) ||", ""]],
     plan: { nodes: [0, 4, 1], ...HASTY, faults: [] },
+    check: "not-linearizable",
+  },
+  {
+    description: "a reply doesn't wait for a successor",
+    edits: [["replica/datacenters/witnesses.ts", "return this.#end;", "return Infinity;"]],
+    plan: FAILOVER,
+    check: "not-linearizable",
+  },
+  {
+    description: "the late writes of a former home are merged",
+    edits: [["../contracts/failover.ts", '? "void" : "take"', '? "take" : "take"']],
+    plan: FAILOVER,
     check: "not-linearizable",
   },
 ];

@@ -14,6 +14,7 @@ export interface Sent {
   readonly position?: number | undefined;
   /** Its pipeline, which sends the requests in the order in which they are recorded. */
   readonly pipeline?: object;
+  readonly isTransaction?: boolean;
 }
 
 /** `list` is the final value of a key to which each of `pushes` appends its id. */

@@ -12,12 +12,14 @@ export const invariants = {
   "differ": "when the last home is removed, all datacenters have the same values",
   "wrong-value": "after forced moves, each key is as in one datastore that ran the writes in timestamp order",
   "slow-failover": "a stretched datacenter serves all keys within 2 seconds of losing a region",
+  "half-done": "a transaction over several shards is whole or absent",
+  "slow-takeover": "a successor serves all keys within 5 seconds of the loss of their home",
   "crash": "a node throws no uncaught error",
 } as const;
 export type ViolationKind = keyof typeof invariants;
 
-/** "stretched" has no homes: the regions are the racks of one datacenter. */
-export const modes = ["planned", "forced", "stretched"] as const;
+/** In "failover", the rules have successors. "stretched" has no homes: the regions are the racks of one datacenter. */
+export const modes = ["planned", "forced", "failover", "stretched"] as const;
 export const stores = ["file", "redis", "memcached"] as const;
 export const faults = ["cut", "partial-cut", "lag", "stall", "kill", "freeze", "outage", "skew", "growth"] as const;
 export type Fault = typeof faults[number];
@@ -35,6 +37,7 @@ export interface Plan {
   readonly isContended: boolean;
   /** True if moves don't wait for the requests in flight, which may then fail. Only the fence protects the data. */
   readonly skipsDrain: boolean;
+  readonly usesLeases?: boolean;
 }
 
 /** Most are small, because a seed's time grows with the square of its nodes. Four nodes or more have several shards. */
@@ -43,10 +46,16 @@ const layouts = [
   ...Array<number[]>(6).fill([1, 3, 1]),
   ...[[0, 3, 1], [0, 4, 1], [1, 4, 1], [1, 3, 3], [3, 3, 3], [1, 6, 1]],
 ];
+const threeRegions = [...Array<number[]>(6).fill([1, 1, 1]), [1, 3, 1], [1, 3, 1], [1, 4, 1], [1, 4, 1], [1, 4, 1], [
+  1,
+  3,
+  3,
+]];
 /** The forced mode takes the order of its writes for that of their timestamps, so it has no skew. */
 const possibleFaults: Record<Plan["mode"], readonly Fault[]> = {
   planned: faults,
   forced: ["cut", "lag", "kill"],
+  failover: ["cut", "freeze", "outage", "partial-cut", "lag", "kill", "skew"],
   stretched: ["cut", "freeze", "outage"],
 };
 
@@ -54,24 +63,28 @@ export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
   const random = new SeededRandom(seed);
   const pick = <T>(items: readonly T[]) => items[random.below(items.length)]!;
   const { mode = "planned" } = fixed;
-  const nodes = pick(mode === "stretched" ? [[1, 1, 1], [2, 2, 2]] : layouts);
+  const nodes = pick(mode === "stretched" ? [[1, 1, 1], [2, 2, 2]] : mode === "failover" ? threeRegions : layouts);
   const store = pick(["file", "file", "file", "redis", mode === "forced" ? "file" : "memcached"] as const);
   const hasFaults = random.below(8) > 0;
   const chosen = possibleFaults[mode].filter(() => mode !== "planned" || (hasFaults && random.below(2) === 0));
   const [hasDefault, isContended] = [random.below(3) === 0, random.below(3) === 0];
   const skipsDrain = mode === "planned" && hasFaults && random.below(3) === 0;
-  return { mode, nodes, store, faults: chosen, hasDefault, isContended, skipsDrain, ...fixed };
+  const usesLeases = mode === "failover" && random.below(2) === 0;
+  return { mode, nodes, store, faults: chosen, hasDefault, isContended, skipsDrain, usesLeases, ...fixed };
 }
 
 export function isCalm({ faults, skipsDrain }: Plan): boolean {
   return faults.length === 0 && !skipsDrain;
 }
 
-export function describe({ mode, nodes, store, faults, hasDefault, isContended, skipsDrain }: Plan): string {
+export function describe(
+  { mode, nodes, store, faults, hasDefault, isContended, skipsDrain, usesLeases }: Plan,
+): string {
   const traits = [
     hasDefault && "--all",
     isContended && "contended",
     skipsDrain && "no drain",
+    usesLeases && "leases",
     faults.join(", ") || "no fault",
   ];
   return [mode, `${nodes.join("+")} nodes`, store, ...traits.filter(Boolean)].join(", ");

@@ -7,6 +7,11 @@ import { simulate } from "./simulate.ts";
 const runs = [
   ["planned", "keys with a home are linearizable", simSeeds(6)],
   ["forced", "forced moves leave the right values", simSeeds(3).filter((seed) => seed > 2)],
+  [
+    "failover",
+    "keys with successors are linearizable through the loss of a region",
+    simSeeds(3).filter((seed) => seed > 2),
+  ],
   ["stretched", "a stretched datacenter survives the loss of a region", simSeeds(3).filter((seed) => seed > 2)],
 ] as const;
 

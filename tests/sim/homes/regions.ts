@@ -71,8 +71,14 @@ export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   }
 
   /** `rule` is a name such as `prefix bull:`, `db 1` or `all`. */
-  home(machine: Machine, rule: string, home: string | null, isForced = false): Promise<HomeOutcome> {
-    return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced }, "a test");
+  home(
+    machine: Machine,
+    rule: string,
+    home: string | null,
+    isForced = false,
+    successors?: readonly string[],
+  ): Promise<HomeOutcome> {
+    return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced, successors }, "a test");
   }
   mergeAll(): Promise<void> {
     return this.mustHome(this.machines[0]!, "all", MERGED);

@@ -9,6 +9,7 @@ import { describeReply } from "../../support/concurrent_client.ts";
 import type { Violation } from "../../support/sim_world.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
+import { runFailover } from "./failover.ts";
 import { runForced } from "./forced.ts";
 import { Operators } from "./operators.ts";
 import type { Plan, ViolationKind } from "./plan.ts";
@@ -27,7 +28,7 @@ export interface Result {
 export async function simulate(plan: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
   const world = new HomesWorld(plan, seed, print);
   using _output = captureConsole(() => {});
-  const run = { planned: runPlanned, forced: runForced, stretched: runStretched }[plan.mode];
+  const run = { planned: runPlanned, forced: runForced, failover: runFailover, stretched: runStretched }[plan.mode];
   const main = world.build().then(() => run(world));
   await world.run(main, 3_600_000, () => world.has("crash") || world.has("stuck"));
   return world;

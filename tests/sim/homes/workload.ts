@@ -115,7 +115,7 @@ export class Workload {
     for (const { prefix } of this.#isMemcached ? this.#groups : []) {
       await this.#read(world.members[0]!, 0, [["set", `${prefix}list`, "0", "0", ""]]);
     }
-    const hasBystanders = !world.plan.hasDefault && world.plan.mode === "planned";
+    const hasBystanders = !world.plan.hasDefault && ["planned", "failover"].includes(world.plan.mode);
     const loops = world.regions.flatMap((region) => [
       ...this.#groups.map((group) => this.#runClient(region, group)),
       ...world.plan.isContended ? [this.#runClient(region, this.#groups[0]!)] : [],
@@ -192,7 +192,15 @@ export class Workload {
     if (await session.send(["MULTI"]) !== "OK") return false;
     const reply = (await session.pipeline([...commands, ["EXEC"]])).at(-1);
     const position = Array.isArray(reply) ? Number(reply[0]) : undefined;
-    sent.push({ id, startMs, endMs: clock.now(), outcome: outcomeOf(reply), position, pipeline: commands });
+    sent.push({
+      id,
+      startMs,
+      endMs: clock.now(),
+      outcome: outcomeOf(reply),
+      position,
+      pipeline: commands,
+      isTransaction: true,
+    });
     return position !== undefined;
   }
   /** Extends a merged list that no other client uses, with and without a key that has a home, from any of its nodes. */
@@ -281,11 +289,17 @@ export class Workload {
       }
       const report = (key: string, finding: Finding | undefined) =>
         finding && world.report(finding[0], `${key} ${finding[1]}`);
-      const [first, jobs, count] = copies[0]!;
+      const [first, jobs, count, ...sides] = copies[0]!;
       if (this.#isMemcached) report(list, checkList(sent.list, itemOf(first!).value?.split(",").slice(0, -1) ?? []));
       else {
         report(list, checkList(sent.list, first as string[]));
         report(queue, checkQueue(sent.pushes, sent.pops, jobs as string[]));
+        const ids = new Set(sent.list.filter(({ isTransaction }) => isTransaction).map(({ id }) => id));
+        const last = (first as string[]).findLast((id) => ids.has(id)) ?? null;
+        const found = sides.slice(0, SIDE_KEYS.length);
+        if (found.some((id) => id !== last)) {
+          world.report("half-done", `${list} ends with ${last}, but its other keys are ${found.join(", ")}`);
+        }
         report(counter, checkCounter(sent.counter, Number(count)));
       }
     }

@@ -28,7 +28,10 @@ export class HomesWorld extends Regions<ViolationKind> {
   #isGrowing = false;
 
   constructor(readonly plan: Plan, seed: number, print?: (line: string) => void) {
-    const flags: Settings = plan.store === "memcached" ? { data_store: "memcached" } : {};
+    const flags: Settings = {
+      ...plan.store === "memcached" && { data_store: "memcached" },
+      ...plan.usesLeases && { read_lease: "true" },
+    };
     // Without faults, a bystander may wait for less time than a slow disk takes.
     const fsyncMs = isCalm(plan) ? 1 : undefined;
     super({ store: plan.store === "redis" ? "redis" : "file", flags, fsyncMs }, seed, print);
@@ -108,7 +111,7 @@ export class HomesWorld extends Regions<ViolationKind> {
     } else if (fault === "growth") await this.#grow(region);
     else if (fault === "kill") await this.#sicken([target], () => this.#restart([target], ms));
     else if (fault === "freeze") {
-      const frozen = this.plan.mode === "stretched" ? this.in(region) : [target];
+      const frozen = ["stretched", "failover"].includes(this.plan.mode) ? this.in(region) : [target];
       await this.#sicken(frozen, () => (frozen.forEach(({ process }) => process!.block(ms)), this.sleep(ms)));
     } else {
       // The region comes back alone, with nothing but its files.

@@ -46,6 +46,8 @@ class Progress {
   /** The answers whose entries have yet to arrive. */
   readonly answers: BarrierEnd[] = [];
   passed = 0;
+  /** The last barrier that has an answer, whether or not its entries have arrived. */
+  answered = 0;
 }
 interface Confirmation {
   readonly answer: BarrierEnd;
@@ -60,6 +62,8 @@ export class ReadBarriers {
   /** The number of the newest barrier, and whether it has been sent to any datacenter. */
   #number = 0;
   #isSent = true;
+  /** The newest barrier of `begin` that may be unanswered, and the datacenters that get it. */
+  #asked: { readonly number: number; readonly datacenters: readonly number[] } | undefined;
   /** By datacenter. */
   readonly #progress = new Map<number, Progress>();
   /** By peer: the answers that wait for a majority of this datacenter. */
@@ -75,10 +79,21 @@ export class ReadBarriers {
   /** Calls `done` once, in a later flush. It gets false if the barrier was given up. */
   wait(done: Barrier["done"]): void {
     assert(this.#replica.isPrimary && this.#progress.size > 0, "a primary waits for other datacenters");
+    this.#waiting.push({ number: this.#next(), since: this.#replica.node.now, done });
+  }
+  /** Begins a barrier that only needs an answer, and returns its number. */
+  begin(datacenters: readonly number[]): number {
+    if (this.#isSent || this.#asked?.number !== this.#number) this.#asked = { number: this.#next(), datacenters };
+    return this.#number;
+  }
+  answeredBy(datacenter: number): number {
+    return this.#progress.get(datacenter)!.answered;
+  }
+  #next(): number {
     if (this.#isSent) this.#number++;
     this.#isSent = false;
-    this.#waiting.push({ number: this.#number, since: this.#replica.node.now, done });
     this.#replica.scheduleFlush();
+    return this.#number;
   }
   /** Gives up the barriers that began more than `ms` ago. */
   giveUp(ms: number): void {
@@ -90,6 +105,7 @@ export class ReadBarriers {
   /** Called when this replica becomes the primary or steps down. */
   clear(): void {
     this.#confirmations.clear();
+    this.#asked = undefined;
     for (const datacenter of this.#progress.keys()) this.#progress.set(datacenter, new Progress());
     this.giveUp(-Infinity);
   }
@@ -104,15 +120,22 @@ export class ReadBarriers {
   }
   onEnd(from: number, answer: BarrierEnd): void {
     const { log, replicaSet } = this.#replica;
-    if (answer.epoch !== log.epoch.epoch || answer.number > this.#number || this.#waiting.length === 0) return;
+    if (answer.epoch !== log.epoch.epoch || answer.number > this.#number) return;
     const { datacenter } = replicaSet.remote.find(({ peer }) => peer === from)!;
-    addBounded(this.#progress.get(datacenter)!.answers, answer);
+    const progress = this.#progress.get(datacenter)!;
+    progress.answered = Math.max(progress.answered, answer.number);
+    const isAwaited = this.#asked?.datacenters.includes(datacenter) && answer.number >= this.#asked.number;
+    if (isAwaited) this.#asked = undefined;
+    if (this.#waiting.length > 0) addBounded(progress.answers, answer);
     this.#replica.scheduleFlush();
   }
 
   /** To be called at the end of each tick on the primary, after the entries for other datacenters were sent. */
   flush(): void {
     if (this.#confirmations.size > 0) this.#answer();
+    for (const datacenter of this.#asked?.datacenters ?? []) {
+      this.#send(this.#sources.get(datacenter), this.#progress.get(datacenter)!);
+    }
     if (this.#waiting.length === 0) return;
     let passed = Infinity;
     for (const [datacenter, progress] of this.#progress) {

@@ -1,22 +1,33 @@
-/** The keyspace events and the dependencies in another datacenter's entries. Only subscribers need them. */
+/**
+ * What another datacenter's entries have besides changes to keys: keyspace events and dependencies for subscribers, and
+ * the records of transactions for a failover.
+ */
 import { type Effect, isExpired } from "../../../effects/effect.ts";
+import { isSharedRecord } from "../../../effects/locks.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { isSharedMessage } from "../../../effects/message_effect.ts";
 
-/** Calls `merge`, which returns an entry for each that it gets, without these messages. Its result has them again. */
+/**
+ * Calls `merge`, which returns an entry for each that it gets, without these effects. Its result has them again, and
+ * applies the records that `keeps` accepts.
+ */
 export function mergeAroundMessages(
   entries: readonly Entry[],
   merge: (entries: readonly Entry[]) => readonly Entry[],
+  keeps: (record: Effect) => boolean = () => false,
 ): readonly Entry[] {
-  if (!entries.some(({ effects }) => effects.some(isSharedMessage))) return merge(entries);
+  const isAside = (effect: Effect) => isSharedMessage(effect) || isSharedRecord(effect);
+  if (!entries.some(({ effects }) => effects.some(isAside))) return merge(entries);
   const bare = entries.map((entry) => {
-    const effects = entry.effects.filter((effect) => !isSharedMessage(effect));
+    const effects = entry.effects.filter((effect) => !isAside(effect));
     return { ...entry, effects, operations: effects };
   });
   return merge(bare).map((merged, i) => {
     const { effects } = entries[i]!;
+    const records = effects.filter(isSharedRecord);
     // Operations that differ from the effects are stored besides them.
-    return { ...merged, effects, operations: merged.operations === bare[i]!.effects ? effects : merged.operations };
+    const areEffects = merged.operations === bare[i]!.effects && records.every(keeps);
+    return { ...merged, effects, operations: areEffects ? effects : merged.operations.concat(records.filter(keeps)) };
   });
 }
 

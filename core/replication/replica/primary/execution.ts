@@ -58,10 +58,12 @@ export class Execution extends DatastoreCall {
     if (uses === undefined || command.kind === CommandKind.Read || --uses.samplesLeft < 0) return;
     this.#onEffects = uses.begin(command);
   }
-  keepRequest(): void {
+  /** `withCommand`: the keys of the command decide what its reply waits for. */
+  keepRequest(withCommand: boolean): void {
     this.#isKept = true;
     if (this.#sample !== undefined) this.#sample.isRunning = false;
-    if (this.#request instanceof BatchedRequest) this.#request = this.#batched.describe(this.#request);
+    if (!(this.#request instanceof BatchedRequest)) return;
+    this.#request = withCommand ? this.#request.keep() : this.#batched.describe(this.#request);
   }
   override executed(reply: Reply | undefined, effects: EffectList): void {
     this.#sample?.executed(effects);

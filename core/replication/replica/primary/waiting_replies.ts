@@ -48,6 +48,7 @@ export class WaitingReplies {
   /** For each reply, the end of the log after its command was executed. */
   #positions = new Float64Array(this.#ring.capacity);
   #rounds = new Float64Array(this.#ring.capacity);
+  #barriers = new Float64Array(this.#ring.capacity);
   #everywhere = new Array<readonly EntryId[] | undefined>(this.#ring.capacity).fill(undefined);
   #isLogged = new Uint8Array(this.#ring.capacity);
   #ends = new Float64Array(this.#ring.capacity);
@@ -65,7 +66,7 @@ export class WaitingReplies {
   /**
    * Queues a reply until a majority has the log up to `position` and has acknowledged `round`. `isLogged` is true if
    * the command logged the entry at `position`. `everywhere` lists entries that a majority in every other datacenter
-   * must have, too.
+   * must have, too. `barrier` is one that a witness must have answered.
    */
   push(
     request: LogRequest,
@@ -74,14 +75,19 @@ export class WaitingReplies {
     reply: Reply,
     isLogged: boolean,
     everywhere?: readonly EntryId[],
+    barrier = 0,
   ): void {
     const { id } = request;
     if (this.count === 0) this.origin = id.origin;
     // A retried request may have an older position, but still waits for the replies ahead of it.
-    else position = Math.max(position, this.positionAt(this.count - 1));
+    else {
+      position = Math.max(position, this.positionAt(this.count - 1));
+      barrier = Math.max(barrier, this.barrierAt(this.count - 1));
+    }
     const index = this.#ring.append() & this.#ring.mask;
     this.#positions[index] = position;
     this.#rounds[index] = round;
+    this.#barriers[index] = barrier;
     this.#everywhere[index] = everywhere;
     this.#isLogged[index] = isLogged ? 1 : 0;
     if (isBatchedReply(request, this.origin, reply)) writeBatchedReply(id.number, reply, this.#bytes.out);
@@ -95,6 +101,7 @@ export class WaitingReplies {
     const ring = this.#ring;
     this.#positions = ring.moved(this.#positions, new Float64Array(capacity));
     this.#rounds = ring.moved(this.#rounds, new Float64Array(capacity));
+    this.#barriers = ring.moved(this.#barriers, new Float64Array(capacity));
     this.#everywhere = ring.moved(
       this.#everywhere,
       new Array<readonly EntryId[] | undefined>(capacity).fill(undefined),
@@ -109,6 +116,9 @@ export class WaitingReplies {
   }
   roundAt(offset: number): number {
     return this.#rounds[this.#ring.indexAt(offset)]!;
+  }
+  barrierAt(offset: number): number {
+    return this.#barriers[this.#ring.indexAt(offset)]!;
   }
   everywhereAt(offset: number): readonly EntryId[] | undefined {
     return this.#everywhere[this.#ring.indexAt(offset)];

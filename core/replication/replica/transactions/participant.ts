@@ -21,12 +21,13 @@ import {
   StepKind,
 } from "../../../effects/effect.ts";
 import { EffectList } from "../../../effects/effect_list.ts";
-import { extraMsOf, LOCKS_DATABASE, recordsOf } from "../../../effects/locks.ts";
+import { extraMsOf, isBegunIn, LOCKS_DATABASE, recordsOf, tagIn } from "../../../effects/locks.ts";
 import { Consistency } from "../../../pipeline/consistency.ts";
 import { Reply, ReplyKind } from "../../../pipeline/reply.ts";
 import { nameOf, textOf } from "../../log/entry_log.ts";
 import { TIMESTAMPS_PER_MS, wallTimeOf } from "../../log/hybrid_clock.ts";
 import { WatchIndex } from "../../log/watch_index.ts";
+import { Applying } from "../base/datastore_link.ts";
 import type { LockHost } from "../base/log_node.ts";
 import type { LogRequest, Outcome } from "../../messages/messages.ts";
 import { Reading } from "../base/local_reads.ts";
@@ -60,6 +61,8 @@ export interface StepRunner {
   failed(from: number, request: LogRequest, outcome?: Outcome): void;
   /** Tells the coordinator that the request is waiting for a lock. */
   queued(from: number, request: LogRequest): void;
+  /** Logs what was applied for this datacenter only. */
+  logOperations(operations: readonly Effect[]): void;
   /** Called when keys have been unlocked. Undefined means all keys. */
   released(names: ReadonlySet<string> | undefined): void;
 }
@@ -109,6 +112,9 @@ export class Participant {
    * A new primary must read the records before it serves. `unread` means that the read hasn't started, or has failed.
    */
   #phase: "unread" | "loading" | "serving" = "unread";
+  #loadingIn = -1;
+  /** What was last done with the records of each tag, and with those without one. */
+  readonly #loaded = new Map<string | undefined, "runs" | "keeps" | "drops">();
   readonly #parts = new Map<string, Part>();
   #locks = new KeyLocks<Part, WaitingRequest>();
   #finished = new FinishReplies();
@@ -125,8 +131,8 @@ export class Participant {
   get #host(): LockHost {
     return this.#replica.node.locks!;
   }
-  get #records(): KeyName {
-    return recordsOf(this.#replica.replicaSet.id);
+  #recordsOf(tag: string | undefined): KeyName {
+    return recordsOf(this.#replica.replicaSet.id, tag);
   }
   get #wall(): number {
     return wallTimeOf(this.#replica.node.timestamps.wall * TIMESTAMPS_PER_MS);
@@ -141,39 +147,72 @@ export class Participant {
   get lockedNames(): Iterable<string> {
     return this.#parts.values().flatMap(({ names }) => names);
   }
+  get tags(): Iterable<string> {
+    return this.#parts.keys().flatMap((transaction) => [tagIn(transaction) ?? []].flat());
+  }
   /** True if no transaction depends on this log. */
   get isIdle(): boolean {
     return this.#phase === "serving" && this.#parts.size === 0;
   }
 
   /**
-   * Called when the replica has won an election. Unless it was already the primary, it serves nothing until it has
-   * loaded the records.
+   * Called when the replica has won an election, and when the rules for homes have changed. It serves nothing until it
+   * has loaded the records that are new to it.
    */
   begin(): void {
     const { node, datastore, log } = this.#replica;
-    if (node.locks?.canLock(node.self) !== true) this.#phase = "serving";
-    if (this.#phase === "serving") return;
-    const { epoch } = log.epoch;
-    this.#phase = "loading";
+    if (node.locks?.canLock(node.self) !== true) return void (this.#phase = "serving");
+    if (this.#phase === "loading" && this.#loadingIn === log.epoch.epoch) return;
+    const wanted = new Map([[undefined, "runs"] as const, ...node.homes?.failover?.records ?? []]);
+    for (const [tag] of this.#loaded) if (!wanted.has(tag)) wanted.set(tag, "keeps");
+    const [tag, use] = wanted.entries().find(([tag, use]) => use !== (this.#loaded.get(tag) ?? "keeps")) ?? [];
+    this.#phase = use === undefined ? "serving" : "loading";
+    if (use === undefined) return this.#changed();
+    const epoch = this.#loadingIn = log.epoch.epoch;
     this.isActive = true;
+    const end = (isDone: boolean) => {
+      this.#phase = "unread";
+      if (!isDone) return this.#changed();
+      this.#loaded.set(tag, use);
+      this.begin();
+    };
+    const isCurrent = () => this.#replica.isPrimary && log.epoch.epoch === epoch;
     const load = (reply?: Uint8Array) => {
-      if (!this.#replica.isPrimary || log.epoch.epoch !== epoch) return;
+      if (!isCurrent()) return;
       const records = reply && this.#host.codec.readRecords(reply);
-      this.#phase = records === undefined ? "unread" : "serving";
-      for (const [transaction, bytes] of records ?? []) {
+      if (records === undefined) return end(false);
+      for (const part of [...this.#parts.values()]) if (tagIn(part.transaction) === tag) this.#remove(part);
+      if (use === "drops" && records.size > 0) return this.#dropRecords(tag!, (isDone) => isCurrent() && end(isDone));
+      for (const [transaction, bytes] of use === "runs" ? records : []) {
         const record = readRecord(bytes);
         this.#lock(this.#add(transaction, record), record.type === "prepared" ? record.names : []);
       }
-      this.#changed();
+      end(true);
     };
-    const query = this.#host.codec.recordsQuery(this.#records);
-    datastore.inOrder(() => datastore.read(query, new Reading({ replied: load, failed: () => load() })), () => load());
+    const read = () =>
+      datastore.read(
+        this.#host.codec.recordsQuery(this.#recordsOf(tag)),
+        new Reading({ replied: load, failed: () => load() }),
+      );
+    if (tag === undefined) datastore.inOrder(read, () => load());
+    else datastore.whenAnswered(read, () => load());
+  }
+  /** A stale datacenter's records may be of transactions that never counted, or have ended. */
+  #dropRecords(tag: string, done: (isDone: boolean) => void): void {
+    const { datastore, node } = this.#replica;
+    const deletion = node.keys.deletionOf!(this.#recordsOf(tag));
+    const applied = (isRefused: boolean) => {
+      if (!isRefused) this.#primary.logOperations([deletion]);
+      done(!isRefused);
+    };
+    const apply = () => this.#replica.isPrimary && datastore.apply(EffectList.of([deletion]), new Applying(applied));
+    datastore.whenAnswered(apply, () => done(false));
   }
   /** Called when the replica steps down. */
   end(): void {
     const waiting = this.#locks.takeWaiting();
     this.#phase = "unread";
+    this.#loaded.clear();
     this.#parts.clear();
     this.watches.clear();
     this.#locks = new KeyLocks();
@@ -389,8 +428,10 @@ export class Participant {
     }
   }
   #isAbandoned(part: Part): boolean {
-    const { node } = this.#replica;
-    const { state } = part;
+    const { node, replicaSet } = this.#replica;
+    const { state, transaction } = part;
+    // Its coordinator sends its steps to a former home.
+    if (tagIn(transaction) !== undefined && !isBegunIn(transaction, replicaSet.datacenter)) return true;
     const isCoordinatorDown = state.type === "prepared" && state.coordinator !== undefined &&
       node.peers.some((peer) => node.isDown(peer) && this.#host.nameOf(peer) === state.coordinator);
     return this.#isOlder(part, isCoordinatorDown ? DOWN_TIMEOUTS : STEP_TIMEOUTS);
@@ -415,7 +456,8 @@ export class Participant {
   /** Handles a step. The datastore must have answered all earlier commands, and the request must not be in the log. */
   step(from: number, request: LogRequest): void {
     const { kind, transaction, at } = request.command.step!;
-    assert(this.#phase === "serving", "no step runs before the primary has the records");
+    // The rules for homes have changed while it waited for the datastore.
+    if (this.#phase !== "serving") return this.#primary.failed(from, request, REFUSED);
     const part = this.#parts.get(transaction);
     const state = part?.state.type;
     // The coordinator's clock can only choose a moment at which the keys were locked.
@@ -569,7 +611,14 @@ export class Participant {
     if (kind === StepKind.Wake) return asRead(command);
     const { node: { timestamps }, replicaSet: { datacenter } } = this.#replica;
     const stamp = () => this.#isStamping ? nextStamp(timestamps, command.step!.timestamp ?? 0, datacenter) : undefined;
-    return writeOfStep(command, this.#parts.get(transaction)!, this.#records, this.#host, this.#wall, stamp);
+    return writeOfStep(
+      command,
+      this.#parts.get(transaction)!,
+      this.#recordsOf(tagIn(transaction)),
+      this.#host,
+      this.#wall,
+      stamp,
+    );
   }
   /** True if the order of transactions can be decided by their timestamps, as it is for merged keys. */
   get #isStamping(): boolean {
@@ -612,7 +661,8 @@ export class Participant {
   localTimesOf({ command }: LogRequest, copiedAt: number): ReadonlySet<string> | undefined {
     const { log, replicaSet } = this.#replica;
     const part = this.#parts.get(command.step!.transaction);
-    if (part === undefined || replicaSet.remote.length === 0) return undefined;
+    // A successor must find the keys as the record describes them.
+    if (part === undefined || replicaSet.remote.length === 0 || tagIn(part.transaction) !== undefined) return undefined;
     const { state, next, preparedAt } = part;
     const record = state.type === "locked" ? next : state;
     if (record?.type !== "prepared" || !record.times?.length) return undefined;
@@ -661,8 +711,8 @@ export class Participant {
   }
   /**
    * Returns the effects (the commands to log) of a step, with the changes to transaction records marked as `Exact`.
-   * This log's followers apply such effects, but they are neither sent to other datacenters nor merged after a split
-   * brain. The returned list is valid until the next call.
+   * This log's followers apply such effects, but they aren't merged after a split brain, and only those with a tag go to
+   * other datacenters. The returned list is valid until the next call.
    */
   withExactRecords(effects: EffectList): EffectList {
     const result = this.#effects;

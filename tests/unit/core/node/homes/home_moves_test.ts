@@ -13,7 +13,7 @@ async function opensWithoutLogs(isAgreed: boolean, datacenters: readonly string[
     settings: {
       state: { nodes: [], ask: () => Promise.resolve(new Map()), putHome: () => rule = { ...rule, isMoving: false } },
     },
-    homes: { rules: [rule], ruleNamed: () => rule },
+    homes: { rules: [rule], ruleNamed: () => rule, hasAsked: true },
   } as unknown as MovingNode);
   moves.update(0);
   moves.update(10_000);

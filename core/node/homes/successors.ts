@@ -1,0 +1,71 @@
+/** Decides what an operator's change of a home means among the other rules. */
+import { after, groupOf, writerOf } from "../../contracts/failover.ts";
+import {
+  describeKeys,
+  type HomeChange,
+  homeCommand,
+  type HomeKeys,
+  type HomeRule,
+  isDatacenter,
+  ruleNameOf,
+  successorsOf,
+} from "../../contracts/homes.ts";
+
+/** The successors that the rule will have. Without `--then`, its keys keep the three datacenters that they have. */
+export function chooseSuccessors(
+  { keys, home, successors }: HomeChange,
+  rules: readonly HomeRule[],
+): readonly string[] | { readonly failure: string } {
+  if (!isDatacenter(home) || successors?.length === 0) return [];
+  const hasSuccessors = (rule: HomeRule | undefined) => successorsOf(rule).length > 0;
+  if (successors === undefined) {
+    const rule = governing(keys, rules).find(hasSuccessors);
+    if (rule === undefined) return [];
+    if (groupOf(rule).includes(home)) return after(home, groupOf(rule));
+    return {
+      failure: `${describeKeys(keys)} fail over among ${listOf(rule)}, but not ${home}. To give that up: ${
+        homeCommand(keys, home)
+      } --then none`,
+    };
+  }
+  const group = new Set([home, ...successors]);
+  if (successors.length !== 2 || group.size !== 3) {
+    return {
+      failure: `--then: expected two datacenters other than ${home}, or none, got ${
+        JSON.stringify(successors.join(","))
+      }`,
+    };
+  }
+  const other = rules.filter(hasSuccessors).find((rule) => !groupOf(rule).every((name) => group.has(name)));
+  if (other === undefined) return successors;
+  const remedy = `${homeCommand(other.keys, other.home)} --then none`;
+  return {
+    failure: `all rules with successors share three datacenters, and ${describeKeys(other.keys)} have ${
+      listOf(other)
+    }. To choose others, first: ${remedy}`,
+  };
+}
+
+/** The one datacenter that has been serving these keys; undefined if several may have. */
+export function onlyHomeOf(keys: HomeKeys, rules: readonly HomeRule[]): string | undefined {
+  const homes = new Set(
+    governing(keys, rules).map((rule) => rule && (writerOf(rule) ?? (rule.isMoving ? undefined : rule.home))),
+  );
+  const [home] = homes;
+  return homes.size === 1 && isDatacenter(home) ? home : undefined;
+}
+
+/** The rules that now apply to the keys for which a rule of this name would. Undefined stands for none. */
+function governing(keys: HomeKeys, rules: readonly HomeRule[]): readonly (HomeRule | undefined)[] {
+  const own = rules.find((rule) => ruleNameOf(rule.keys) === ruleNameOf(keys));
+  const all = rules.find((rule) => rule.keys.type === "all");
+  if (own !== undefined || keys.type !== "prefix") return [own ?? all];
+  const lengthOf = ({ keys: other }: HomeRule) =>
+    other.type === "prefix" && keys.prefix.startsWith(other.prefix) ? other.prefix.length : 0;
+  const [longest] = rules.filter(lengthOf).sort((a, b) => lengthOf(b) - lengthOf(a));
+  return longest === undefined ? [all, ...rules.filter((rule) => rule.keys.type === "database")] : [longest];
+}
+
+function listOf(rule: HomeRule): string {
+  return groupOf(rule).toSorted().join(", ");
+}
