@@ -1,12 +1,13 @@
 /**
- * The three ways to use several regions (docs/concepts/regions.md), with 60 ms between any two: the latency of single
+ * The ways to use several regions (docs/concepts/regions.md), with 60 ms between any two: the latency of single
  * requests, the wait during a planned move, and what the loss of a region costs.
  */
 import { assert, assertEquals } from "@std/assert";
 import type { ClusterNode } from "../../conf/tools/torture/cluster.ts";
 import { findPrimary } from "../../conf/tools/torture/observer.ts";
+import type { HomesBody } from "../../core/reports/admin_bodies.ts";
 import { sleep } from "../../core/system/clock.ts";
-import { Regions, THREE_RACKS, TWO_DATACENTERS } from "../support/cluster/regions.ts";
+import { Regions, THREE_DATACENTERS, THREE_RACKS, TWO_DATACENTERS } from "../support/cluster/regions.ts";
 import { type Args, RespClient } from "../support/resp_client.ts";
 import { until } from "../support/until.ts";
 import { median } from "./estimate.ts";
@@ -20,6 +21,7 @@ const PAUSE_MS = 5;
 const MARGIN_MS = 500;
 const HOMED = "homed:";
 const PREFIXES = { "merged": "merged:", "with a home": HOMED };
+const SUCCESSORS = "with successors";
 const [NEAR, FAR] = ["in the region of the home or primary", "in another region"];
 
 /** Increments a new counter at one node, with one request at a time, until it is stopped or the node is lost. */
@@ -92,27 +94,6 @@ async function addLatencies(table: SampleTable, choice: string, where: string, n
   }
 }
 
-/**
- * Freezes the nodes, and drops everything that is in flight from them. Returns the time of that, and a function that
- * restarts them.
- */
-function lose({ cluster }: Regions, nodes: readonly ClusterNode[]) {
-  const from = nodes.map(({ index }) => index);
-  const to = cluster.nodes.map(({ index }) => index).filter((index) => !from.includes(index));
-  // A lost region closes no connection.
-  const cuts = [{ from, to }, { from: to, to: from }].map((sides) => cluster.links.add({ ...sides, effect: "cut" }));
-  for (const { process } of nodes) process.freeze();
-  const lostAt = performance.now();
-  const restore = async () => {
-    await cluster.kill(nodes);
-    cluster.links.add({ from, to, effect: "refuse" })();
-    for (const end of cuts) end();
-    await cluster.start(nodes);
-    await cluster.awaitReplicas();
-  };
-  return { lostAt, restore };
-}
-
 async function measureDatacenters(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
   await using regions = await Regions.start("datacenter", TWO_DATACENTERS);
   const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
@@ -137,7 +118,7 @@ async function measureDatacenters(table: SampleTable, rounds: number, stop: Abor
     const choices = Object.entries(PREFIXES)
       .map(([name, prefix]) => ({ name, lost: new Writer(eu, prefix), surviving: new Writer(us, prefix) }));
     await warmUp(choices.flatMap(({ lost, surviving }) => [lost, surviving]));
-    const { lostAt, restore } = lose(regions, regions.nodesIn("eu"));
+    const { lostAt, restore } = regions.lose(regions.nodesIn("eu"));
     await regions.setHome(HOMED, "us", "--force");
     for (const { name, lost, surviving } of choices) {
       table.add(["from the loss of a region until writes work, ms"], { [name]: await surviving.recoveryMs(lostAt) });
@@ -153,6 +134,36 @@ async function measureDatacenters(table: SampleTable, rounds: number, stop: Abor
   }
 }
 
+async function measureSuccessors(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
+  await using regions = await Regions.start("datacenter", THREE_DATACENTERS);
+  const [eu, us] = [regions.nodesIn("eu")[0]!, regions.nodesIn("us")[0]!];
+  const add = (row: string, value: number) => table.add([row], { [SUCCESSORS]: value });
+  await regions.setHome(HOMED, "us", "--then", "ap,eu");
+  for (let round = 0; round < rounds && !stop.aborted; round++) {
+    const writers = [eu, us].map((node) => new Writer(node, HOMED));
+    await warmUp(writers);
+    await regions.setHome(HOMED, "eu");
+    await sleep(MARGIN_MS);
+    await Promise.all(writers.map((writer) => writer.stop()));
+    assertEquals(writers.map(({ errors }) => errors), [0, 0], "no request fails during a move");
+    await addLatencies(table, SUCCESSORS, NEAR, eu, HOMED);
+    await addLatencies(table, SUCCESSORS, FAR, us, HOMED);
+    add("slowest write while a home moves, ms", Math.max(...writers.map(({ longestMs }) => longestMs)));
+
+    const [lost, surviving] = [new Writer(eu, HOMED), new Writer(us, HOMED)];
+    await warmUp([lost, surviving]);
+    const { lostAt, restore } = regions.lose(regions.nodesIn("eu"));
+    add("from the loss of a region until writes work, ms", await surviving.recoveryMs(lostAt));
+    add("acknowledged writes missing", await lost.missingAt(us));
+    add("writes per second before the loss", 1000 * lost.successes.length / (lostAt - lost.successes[0]!.sentAt));
+    await surviving.stop();
+    await restore();
+    await lost.stop();
+    const homes = async () => await (await fetch(`http://127.0.0.1:${us.ports.stats}/homes`)).json() as HomesBody;
+    await until("eu has caught up", async () => (await homes()).rules.every(({ stale = [] }) => stale.length === 0));
+  }
+}
+
 async function measureStretched(table: SampleTable, rounds: number, stop: AbortSignal): Promise<void> {
   await using regions = await Regions.start("rack", THREE_RACKS);
   const { nodes } = regions.cluster;
@@ -164,7 +175,7 @@ async function measureStretched(table: SampleTable, rounds: number, stop: AbortS
     const [lost, surviving] = [new Writer(primary, ""), new Writer(other, "")];
     await warmUp([lost, surviving]);
     assertEquals(await findPrimary(nodes), primary, "the primary hasn't changed");
-    const { lostAt, restore } = lose(regions, [primary]);
+    const { lostAt, restore } = regions.lose([primary]);
     table.add(["from the loss of a region until writes work, ms"], { "stretched": await surviving.recoveryMs(lostAt) });
     table.add(["acknowledged writes missing"], { "stretched": await lost.missingAt(other) });
     await surviving.stop();
@@ -175,7 +186,13 @@ async function measureStretched(table: SampleTable, rounds: number, stop: AbortS
 
 export async function benchRegions({ rounds, contenders }: BenchFlags, stop: AbortSignal): Promise<string> {
   const table = new SampleTable([""]);
-  for (const [name, measure] of Object.entries({ datacenters: measureDatacenters, stretched: measureStretched })) {
+  for (
+    const [name, measure] of Object.entries({
+      datacenters: measureDatacenters,
+      successors: measureSuccessors,
+      stretched: measureStretched,
+    })
+  ) {
     const isChosen = contenders.length === 0 || contenders.some((part) => name.includes(part));
     if (isChosen && !stop.aborted) await measure(table, rounds, stop);
   }

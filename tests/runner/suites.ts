@@ -108,5 +108,5 @@ export const ALONE: readonly string[] = [
 export const ANY_PORTS: readonly string[] = [
   "tests/integration/torture_",
   ...filesIn("integration", "bench bench_linux"),
-  ...filesIn("frameworks", "failover bullmq_homes"),
+  ...filesIn("frameworks", "failover bullmq_homes lost_home"),
 ];

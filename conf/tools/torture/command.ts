@@ -10,7 +10,7 @@ import { formatSeconds } from "./format_time.ts";
 import { canJoin, joinLayout } from "./join_layout.ts";
 import { WORKERS_MAX } from "./ports.ts";
 import { productionLayout } from "./production_layout.ts";
-import { homesLayout, stretchedLayout } from "./region_layouts.ts";
+import { homesLayout, stretchedLayout, successorsLayout } from "./region_layouts.ts";
 import { describeResults, describeVerdict, hasPassed } from "./report.ts";
 import { startCommand, Torture } from "./torture.ts";
 
@@ -19,6 +19,7 @@ const layouts = {
   production: productionLayout,
   datacenters: datacentersLayout,
   homes: homesLayout,
+  successors: successorsLayout,
   "static-homes": staticHomesLayout,
   stretched: stretchedLayout,
 };
@@ -79,8 +80,8 @@ const flags: readonly FlagRow[] = [
     argument: { shown: "NAME", type: oneOf(Object.keys(layouts)) },
     doc: "join: a standard cluster. production: the same with host names, TLS for " +
       "clients and a restricted user. datacenters: two datacenters of three racks, from " +
-      "configuration files. homes: three datacenters, whose clients share keys with a home. static-homes: " +
-      "datacenters, with such keys. stretched: three racks in different regions (default: join, if the runtime supports --host)",
+      "configuration files. homes: three datacenters, whose clients share keys with a home. successors: " +
+      "the same with --then. static-homes: datacenters, with such keys. stretched: three racks in different regions (default: join, if the runtime supports --host)",
   },
   {
     long: "nodes-per-rack",

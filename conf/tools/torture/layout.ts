@@ -52,6 +52,8 @@ export interface Layout extends Pick<LayoutOptions, "redisServer" | "memcached" 
   readonly distances?: readonly LinkRule[];
   /** The prefixes that have a home. The clients of all datacenters then share the keys that must be exact. */
   readonly homes?: readonly string[];
+  /** True if the other two datacenters take those keys over when their home is lost. */
+  readonly hasSuccessors?: boolean;
   /** The number of replicas of each key, in all datacenters together. */
   readonly copies: number;
   /**

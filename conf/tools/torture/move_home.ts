@@ -2,16 +2,24 @@
 import type { Cluster } from "./cluster.ts";
 import { ClusterError } from "../../cluster/plan.ts";
 import type { HomeMove } from "./fault.ts";
+import type { Layout } from "./layout.ts";
+import { after } from "../../../core/contracts/failover.ts";
 import { type Card, deckOf, pick, planSequence, type Schedule, type ScheduleOptions } from "./schedule.ts";
 import type { Random } from "../../../core/system/random.ts";
 
 const PAUSE_MS = { min: 1_000, max: 3_000 };
 
 /** Gives the prefixes to the datacenters in turn. */
-export async function setHomes(cluster: Cluster, prefixes: readonly string[]): Promise<void> {
+export async function setHomes(cluster: Cluster, { homes = [], hasSuccessors }: Layout): Promise<void> {
   const { datacenters, nodes: [first] } = cluster;
-  for (const [index, prefix] of prefixes.entries()) {
-    await cluster.runCommand(first!, ["home", prefix, datacenters[index % datacenters.length]!]);
+  for (const [index, prefix] of homes.entries()) {
+    const home = datacenters[index % datacenters.length]!;
+    await cluster.runCommand(first!, [
+      "home",
+      prefix,
+      home,
+      ...hasSuccessors ? ["--then", after(home, datacenters).join()] : [],
+    ]);
   }
 }
 

@@ -108,6 +108,12 @@ export function homesLayout(options: LayoutOptions): Layout {
   };
 }
 
+/** The same, but a cut moves the keys of the datacenter that is alone. */
+export function successorsLayout(options: LayoutOptions): Layout {
+  const layout = homesLayout(options);
+  return { ...layout, summary: `${layout.summary}, whose homes have successors`, hasSuccessors: true };
+}
+
 function planWithHomes(inEu: number, prefixes: readonly string[], options: ScheduleOptions): Schedule {
   const { random, canFreeze } = options;
   const [eu, us, ap, extra] = [racksOf(0, inEu), racksOf(inEu, 3), inEu + 3, inEu + 4];

@@ -128,7 +128,7 @@ export class Torture {
     try {
       if (this.#isStopped) return undefined;
       await cluster.form();
-      await setHomes(cluster, layout.homes ?? []);
+      await setHomes(cluster, layout);
       if (this.#options.restores !== undefined) {
         this.#backups = new Backups(cluster, folder, layout.checklist, (text) => this.#fail(text));
         await this.#backups.start();

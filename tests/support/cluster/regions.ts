@@ -4,6 +4,7 @@ import { type RegionKind, regionsLayout } from "../../../conf/tools/torture/regi
 import { Consistency } from "../../../core/pipeline/consistency.ts";
 
 export const TWO_DATACENTERS = ["eu", "eu", "eu", "us", "us", "us"];
+export const THREE_DATACENTERS = ["eu", "eu", "eu", "us", "us", "us", "ap"];
 export const THREE_RACKS = ["eu", "us", "ap"];
 
 export class Regions implements AsyncDisposable {
@@ -34,6 +35,27 @@ export class Regions implements AsyncDisposable {
   /** Runs `dynomite home PREFIX REGION` in that region. */
   setHome(prefix: string, region: string, ...flags: readonly string[]): Promise<void> {
     return this.cluster.runCommand(this.nodesIn(region)[0]!, ["home", prefix, region, ...flags]);
+  }
+  /**
+   * Freezes the nodes, and drops everything that is in flight from them. Returns the time of that, and a function that
+   * restarts them.
+   */
+  lose(nodes: readonly ClusterNode[]): { readonly lostAt: number; restore(): Promise<void> } {
+    const { cluster } = this;
+    const from = nodes.map(({ index }) => index);
+    const to = cluster.nodes.map(({ index }) => index).filter((index) => !from.includes(index));
+    // A lost region closes no connection.
+    const cuts = [{ from, to }, { from: to, to: from }].map((sides) => cluster.links.add({ ...sides, effect: "cut" }));
+    for (const { process } of nodes) process.freeze();
+    const lostAt = performance.now();
+    const restore = async () => {
+      await cluster.kill(nodes);
+      cluster.links.add({ from, to, effect: "refuse" })();
+      for (const end of cuts) end();
+      await cluster.start(nodes);
+      await cluster.awaitReplicas();
+    };
+    return { lostAt, restore };
   }
 
   /** Throws if a node has crashed, and then keeps the logs. */
