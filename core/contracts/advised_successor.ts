@@ -1,0 +1,26 @@
+/**
+ * What operators are advised to do when a home is lost. The advice depends only on the ring and the rule, never on the
+ * node that gives it: operators who followed different advice in two datacenters would give the keys two homes.
+ */
+import { shellWord } from "../lib/shell_word.ts";
+import { type HomeRule, successorsOf } from "./homes.ts";
+
+/**
+ * The datacenter that should get the keys of `lost`: the rule's first successor that can take over, or else the first
+ * by name. `datacenters` are all that have replicas, reachable or not. Undefined if there is no other.
+ */
+export function advisedSuccessor(lost: string, datacenters: readonly string[], rule?: HomeRule): string | undefined {
+  const [successors, stale] = [successorsOf(rule), staleOf(rule)];
+  const preferred = [...successors.filter((name) => !stale.includes(name)), ...successors, ...datacenters.toSorted()];
+  return preferred.find((name) => name !== lost && datacenters.includes(name));
+}
+
+/** The datacenters that can't take over until they have returned and caught up. */
+export function staleOf(rule: HomeRule | undefined): readonly string[] {
+  return rule?.skipped.length ? rule.failover?.stale ?? [] : [];
+}
+
+/** The command that forces all rules of a lost home to its successor, for a shell. */
+export function takeOverCommand(lost: string, successor: string): string {
+  return `dynomite home --from ${shellWord(lost)} ${shellWord(successor)} --force`;
+}
