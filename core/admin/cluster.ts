@@ -2,7 +2,7 @@
 import { amount, duration } from "../lib/amounts.ts";
 import { describeTwoRacks } from "../pipeline/consistency.ts";
 import { FailureKind } from "../pipeline/reply.ts";
-import type { AutomaticBody, NodeReplicas, Notice, TopologyBody } from "../reports/admin_bodies.ts";
+import type { AutomaticBody, NodeReplicas, Notice, RegionLink, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
 import { type DatacenterFigures, type DatacenterStatus, describeFigures } from "../reports/datacenter_status.ts";
 import { describeGroupStatus } from "../reports/grouping_report.ts";
@@ -243,26 +243,31 @@ function findCurrent({ topology, datacenters = [], stateOf, hasAllKeysAt }: Ring
   );
 }
 
-function describeOthers(view: RingView): NonNullable<TopologyBody["other_datacenters"]> {
+function describeOthers(view: RingView): RegionLink[] {
   const { topology, datacenters = [], figures = [] } = view;
   return topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => {
     const status = datacenters.find((status) => status.name === name);
     const { unsent, settling } = figures.find((figures) => figures.name === name) ?? {};
-    const outage = status?.state === "behind" ? undefined : status;
-    return {
-      name,
-      state: outage?.state ?? "connected",
-      writes: outage?.writes ?? unsent?.writes ?? null,
-      lag_ms: unsent?.ms ?? null,
-      backlog_bytes: unsent?.bytes ?? null,
-      backlog_limit_bytes: unsent?.bytesMax ?? null,
-      unsettled_keys: settling?.keys ?? null,
-      conflicts: settling?.conflicts ?? null,
-      behind: status?.state === "behind",
-      link_down: view.isLinkDown?.(name) === true,
-      text: (status?.text ?? `${name} is connected`) + describeFigures({ name, unsent, settling }),
-    };
+    return { ...describeLink({ name, unsent, settling }, status), link_down: view.isLinkDown?.(name) === true };
   });
+}
+
+export function describeLink(figures: DatacenterFigures, status: DatacenterStatus | undefined): RegionLink {
+  const { name, unsent, settling } = figures;
+  const outage = status?.state === "behind" ? undefined : status;
+  return {
+    name,
+    state: outage?.state ?? "connected",
+    writes: outage?.writes ?? unsent?.writes ?? null,
+    lag_ms: unsent?.ms ?? null,
+    backlog_bytes: unsent?.bytes ?? null,
+    backlog_limit_bytes: unsent?.bytesMax ?? null,
+    unsettled_keys: settling?.keys ?? null,
+    conflicts: settling?.conflicts ?? null,
+    behind: status?.state === "behind",
+    ...status && { summary: status.text },
+    text: (status?.text ?? `${name} is connected`) + describeFigures(figures),
+  };
 }
 
 /** `hasAllKeys` is undefined for a node that has never connected. Its primaries report their resyncs too. */

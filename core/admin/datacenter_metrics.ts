@@ -1,5 +1,6 @@
-/** The metrics of `/metrics` about each other datacenter. A figure that isn't known is left out. */
+/** The metrics of `/metrics` about each other datacenter, and the rules. A figure that isn't known is left out. */
 import { restricts } from "../contracts/homes.ts";
+import type { RuleRow } from "../reports/admin_bodies.ts";
 import type { DatacenterFigures, DatacenterStatus } from "../reports/datacenter_status.ts";
 import type { AdminNode } from "./admin_node.ts";
 import type { MetricsText } from "./metrics_text.ts";
@@ -53,4 +54,16 @@ export function writeDatacenters({ topology, datacenters, homes: { rules } }: Ad
   out.family("dynomite_home_rules", "gauge", "Rules that give keys a home.").add(rules.filter(restricts).length);
   out.family("dynomite_home_rules_moving", "gauge", "Rules whose home is changing, so that their keys aren't served.")
     .add(rules.filter(({ isMoving }) => isMoving).length);
+}
+
+/** A prefix is a part of the keys' names, so only operators see it. For others, the rules for prefixes are counted. */
+export function writeRules(rules: readonly RuleRow[], showsPrefixes: boolean, out: MetricsText): void {
+  out.family("dynomite_rules", "gauge", "Rules by their keys, home, successors and state, as in dynomite status.");
+  const rows = rules.map(({ type, keys, home, successors, state }) => ({
+    keys: type === "prefix" && !showsPrefixes ? "prefixes" : keys,
+    home: home ?? "",
+    successors: successors.join(", "),
+    state,
+  }));
+  for (const same of Map.groupBy(rows, (row) => JSON.stringify(row)).values()) out.add(same.length, same[0]);
 }

@@ -2,7 +2,6 @@
 import type { ContestedKeys, ExclusiveKind } from "../contracts/exclusive_uses.ts";
 import {
   describeKeys,
-  HOLD_MS,
   homeCommand,
   type HomeKeys,
   type HomeRule,
@@ -11,47 +10,70 @@ import {
   MERGED,
   ruleNameOf,
 } from "../contracts/homes.ts";
-import { amount, duration } from "../lib/amounts.ts";
+import { amount } from "../lib/amounts.ts";
 import type { Notice } from "../reports/admin_bodies.ts";
 import type { NodeReport } from "../reports/node_report.ts";
-import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
-import { describeRule, inOrder } from "./homes.ts";
+import { inOrder } from "./homes.ts";
 import { adviseMerging, noticesOfRefusals } from "./merge_advice.ts";
+import { reportsOf } from "./regions.ts";
+import { judgeRule, type RegionView, type RuleVerdict } from "./rule_state.ts";
 
 /** The most rules in one notice, and the most notices of each kind. */
 const SHOWN = 4;
 
-export function noticesOfHomes(node: AdminNode): Notice[] {
+export function noticesOfHomes(node: AdminNode, view: RegionView): Notice[] {
   const rules = inOrder(node.homes.rules);
   const [table, traffic] = [new HomeTable(rules), reportedIn(node, ({ homeTraffic }) => homeTraffic && [homeTraffic])];
-  const problems = rules.flatMap((rule): Notice[] => {
-    const { state, reason, remedy } = findProblem(rule, node) ?? {};
-    return state
-      ? [{ about: "homes", name: rule.home || null, state, problem: true, text: `requests fail: ${reason}`, remedy }]
-      : [];
-  });
-  const more = `the keys of ${amount(problems.length - SHOWN, "more rule")} fail; see dynomite home --list`;
   return [
-    ...problems.slice(0, SHOWN),
-    ...problems.length > SHOWN ? [{ ...problems[SHOWN]!, text: more, remedy: undefined }] : [],
+    ...noticesOfRules(rules, view),
     ...noticesOfRefusals(traffic, rules).slice(0, SHOWN),
     ...findOverruled(node, rules),
     ...findNeeds(reportedIn(node, ({ contested }) => contested), table).slice(0, SHOWN),
     ...[...Map.groupBy(rules.filter(({ isMoving }) => !isMoving), ({ home }) => home)].map(([home, rules]) => {
-      const rest = rules.length > SHOWN ? `, and ${rules.length - SHOWN} more (dynomite home --list)` : "";
-      const keys = rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys)).join(", ");
       return {
         about: "keys",
         name: home || null,
         state: home === MERGED ? "merged" : "home",
         problem: false,
-        text: `${home === MERGED ? "all datacenters merge" : `${home} is the home of`} ${keys}${rest}` +
+        text: `${home === MERGED ? "all datacenters merge" : `${home} is the home of`} ${listKeys(rules)}` +
           (home === MERGED ? "" : describeDistance(home!, node)),
       };
     }),
     ...adviseMerging(traffic, table).slice(0, SHOWN),
   ];
+}
+
+/** The rules whose keys fail, and then those that are at risk. Rules with the same problem and remedy share a notice. */
+export function noticesOfRules(rules: readonly HomeRule[], view: RegionView): Notice[] {
+  const judged = rules.map((rule) => ({ rule, verdict: judgeRule(rule, view) })).filter(({ rule, verdict }) => {
+    // The problems of this node's clients already say why its own datacenter can't serve.
+    const isOwnOutage = rule.home === view.own && verdict.state === view.conditions.get(view.own);
+    return verdict.remedy !== undefined && !isOwnOutage;
+  });
+  const groups = Map.groupBy(judged, ({ rule, verdict }) => JSON.stringify([rule.home, verdict]));
+  const notices = [...groups.values()].map((group): Notice => {
+    const { rule: { home }, verdict } = group[0]!;
+    const { state, fails, remedy } = verdict;
+    const reason = describeProblem(group.map(({ rule }) => rule), verdict);
+    const text = fails.length === 0 ? reason : `${fails.length === 1 ? fails[0] : "requests"} fail: ${reason}`;
+    return { about: fails.length > 0 ? "homes" : "home-risk", name: home || null, state, problem: true, text, remedy };
+  }).sort((a, b) => Number(b.about === "homes") - Number(a.about === "homes"));
+  if (notices.length <= SHOWN + 1) return notices;
+  const text = `the rules have ${amount(notices.length - SHOWN, "more problem")}; see dynomite home --list`;
+  return [...notices.slice(0, SHOWN), { ...notices[SHOWN]!, text, remedy: undefined }];
+}
+
+/** `eu, the home of all keys, is unreachable`, for rules with the same home and verdict. */
+export function describeProblem(rules: readonly HomeRule[], { predicate }: RuleVerdict): string {
+  const [{ home, isMoving }, keys] = [rules[0]!, listKeys(rules)];
+  if (!isMoving) return `${home}, the home of ${keys}, ${predicate}`;
+  return `${isDatacenter(home) ? `the move to ${home} of` : "the removal of the home of"} ${keys} ${predicate}`;
+}
+
+function listKeys(rules: readonly HomeRule[]): string {
+  const rest = rules.length > SHOWN ? `, and ${rules.length - SHOWN} more (dynomite home --list)` : "";
+  return rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys)).join(", ") + rest;
 }
 
 /** A node knows only its own round trips. */
@@ -77,50 +99,16 @@ function findOverruled({ options: { merged = [] } }: AdminNode, rules: readonly 
   }));
 }
 
-interface HomeProblem {
-  readonly state: "stuck" | "absent" | "unreachable";
-  readonly reason: string;
-  readonly remedy: string;
-}
-
-/** Why this node's requests for the keys of a rule fail; undefined if they don't. */
-export function findProblem(rule: HomeRule, { logs, topology, homeMoves, clock }: AdminNode): HomeProblem | undefined {
-  const { keys, home, isMoving, at } = rule;
-  const own = logs.routing.datacenter;
-  const problem = (state: HomeProblem["state"], reason: string, remedy: string) => ({ state, reason, remedy });
-  if (isMoving) {
-    const [ms, awaited] = [clock.wall() - at, homeMoves.awaitedBy(rule)];
-    if (ms < HOLD_MS) return undefined;
-    // A move to a datacenter that is lost can't finish.
-    const target = !isDatacenter(home) || home === own || logs.stateOf(home) === "up" ? home : own;
-    return problem(
-      "stuck",
-      `for ${duration(ms)}, ${describeRule(rule, awaited)}`,
-      `The move ends when all datacenters answer. To leave out those that don't: ${homeCommand(keys, target)} --force`,
-    );
-  }
-  if (home === MERGED) return undefined;
-  const what = `${home}, the home of ${describeKeys(keys)},`;
-  if (!topology.datacenters.some(({ name, racks }) => name === home && racks.some(({ ring }) => ring.size > 0))) {
-    return problem("absent", `${what} isn't in the cluster`, `To give them another: ${homeCommand(keys, own)}`);
-  }
-  if (home === own || logs.stateOf(home!) !== "down") return undefined;
-  return problem("unreachable", `${what} is unreachable`, `If ${home} is lost: ${homeCommand(keys, own)} --force`);
-}
-
 type Reported = ContestedKeys & { readonly datacenter: string };
 
 /** Collects a part of the reports of all nodes that can be reached. */
 function reportedIn<T>(
-  { topology, insight, states, datacenters }: AdminNode,
+  node: AdminNode,
   partOf: (report: NodeReport) => readonly T[] | undefined,
 ): (T & { readonly datacenter: string })[] {
-  return topology.nodes.flatMap((node) => {
-    const address = addressOf(node);
-    if (states.of(address) === "DOWN" || datacenters.isCutOff(address)) return [];
-    const report = insight.reportOf(address);
-    return (report && partOf(report))?.map((part) => ({ ...part, datacenter: node.datacenter })) ?? [];
-  });
+  return reportsOf(node).flatMap(([{ datacenter }, report]) =>
+    partOf(report)?.map((part) => ({ ...part, datacenter })) ?? []
+  );
 }
 
 const dangers: Readonly<Record<ExclusiveKind, readonly [use: string, danger: string]>> = {

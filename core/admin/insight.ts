@@ -7,6 +7,7 @@ import { slowEntryJson } from "../stats/slow_log.ts";
 import { describeTopology, ringOf } from "./cluster.ts";
 import { isDatacenter } from "../contracts/homes.ts";
 import { noticesOfHomes } from "./home_notices.ts";
+import { describeRegions, describeRules, regionViewOf } from "./regions.ts";
 import { json } from "./responses.ts";
 import { findCapacity } from "./ring.ts";
 import type { AdminCall } from "./router.ts";
@@ -14,7 +15,10 @@ import { judge } from "./verdict.ts";
 
 export function topologyOf({ node, joined }: AdminCall): TopologyBody {
   const homes = new Set(node.homes.rules.map(({ home }) => home).filter(isDatacenter));
-  const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node), ...noticesOfClocks(node.time.status)];
+  const view = regionViewOf(node);
+  const notices = [...joined?.notices() ?? [], ...noticesOfHomes(node, view), ...noticesOfClocks(node.time.status)];
+  const ring = describeTopology(ringOf(node, notices), node.options.hash, node.options.hashTag);
+  const links = ring.other_datacenters;
   return {
     protocol: node.parts.protocol.name,
     copies: joined?.copies,
@@ -22,7 +26,8 @@ export function topologyOf({ node, joined }: AdminCall): TopologyBody {
     backup_age_ms: node.settings.backup.ageMs ?? null,
     backup_fault_ages_ms: node.settings.backup.faultAgesMs,
     ...homes.size > 0 && { homes: [...homes].sort() },
-    ...describeTopology(ringOf(node, notices), node.options.hash, node.options.hashTag),
+    ...ring,
+    ...links && { regions: describeRegions(node, view, links), rules: describeRules(node.homes.rules, view) },
   };
 }
 

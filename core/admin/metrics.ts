@@ -3,19 +3,21 @@
  * histograms by hop, requests by class and outcome, peers, the ring.
  *
  * Windows are left out because Prometheus computes quantiles from the histograms. Label values are names of nodes,
- * states and kinds, and of a limited number of clients, so the number of series depends on the size of the cluster.
+ * states and kinds, and of a limited number of clients and rules, so the number of series depends on the size of the cluster.
  */
 import { formatVersion } from "../contracts/cluster_version.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import { Access } from "../pipeline/request.ts";
 import type { DataUsage } from "../contracts/capacity.ts";
+import type { RuleRow } from "../reports/admin_bodies.ts";
 import { usageFields } from "../stats/client_usage.ts";
 import { addressOf } from "../system/transport.ts";
 import type { AdminNode } from "./admin_node.ts";
 import { findUsage, isFull, writeCapacity } from "./capacity_metrics.ts";
 import { ringOf } from "./cluster.ts";
-import { writeDatacenters } from "./datacenter_metrics.ts";
+import { writeDatacenters, writeRules } from "./datacenter_metrics.ts";
 import { METRICS_CONTENT_TYPE, MetricsText } from "./metrics_text.ts";
+import { describeRules, regionViewOf } from "./regions.ts";
 import { type StatsSnapshot, takeSnapshot } from "./stats_snapshot.ts";
 import type { StatField, StatUnit } from "./stat_field.ts";
 import { nodeFields, poolFields, serverFields } from "./stats_table.ts";
@@ -29,12 +31,12 @@ const LAG_SECONDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
 const SIZE_BYTES = [64, 256, 1024, 4096, 16384, 65536, 262144, 1048576, 4194304, 16777216];
 const MICROS = 1_000_000;
 
-export async function metricsResponse(node: AdminNode, showsClients = false): Promise<Response> {
-  const text = renderMetrics(node, showsClients, await findUsage(node));
+export async function metricsResponse(node: AdminNode, isOperator = false): Promise<Response> {
+  const text = renderMetrics(node, isOperator, await findUsage(node));
   return new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
 }
 
-export function renderMetrics(node: AdminNode, showsClients = false, usage?: DataUsage): string {
+export function renderMetrics(node: AdminNode, isOperator = false, usage?: DataUsage): string {
   const from = takeSnapshot(node);
   const out = new MetricsText();
   writeProcess(node, from, out);
@@ -45,11 +47,13 @@ export function renderMetrics(node: AdminNode, showsClients = false, usage?: Dat
   writeCapacity(node, usage, out);
   writeRequests(node, out);
   writeLatencies(from, out);
-  writeCluster(node, usage, out);
+  const rules = describeRules(node.homes.rules, regionViewOf(node));
+  writeCluster(node, usage, rules, out);
+  if (node.topology.datacenters.length > 1) writeRules(rules, isOperator, out);
   writeRepairs(node, out);
   writeUpgrade(node, out);
   writeBackup(node, out);
-  if (showsClients) writeClients(node, out);
+  if (isOperator) writeClients(node, out);
   return out.toString();
 }
 
@@ -212,11 +216,17 @@ function writeRepairs({ autoRepair: { isPending, runs, repairedKeys } }: AdminNo
   );
 }
 
-function writeCluster(node: AdminNode, usage: DataUsage | undefined, out: MetricsText): void {
+function writeCluster(
+  node: AdminNode,
+  usage: DataUsage | undefined,
+  rules: readonly RuleRow[],
+  out: MetricsText,
+): void {
   const { topology, stateOf, faultOf, clientProblems = [] } = ringOf(node);
   out.family("dynomite_requests_failing", "gauge", "1 while requests of this class fail for some keys here, else 0.");
+  const failing = [...clientProblems.map(({ what }) => what), ...rules.flatMap(({ failing }) => failing)];
   for (const name of ["read", "write"]) {
-    const fails = clientProblems.some(({ what }) => what === `${name}s`) || (name === "write" && isFull(node, usage));
+    const fails = failing.includes(`${name}s`) || (name === "write" && isFull(node, usage));
     out.add(fails ? 1 : 0, { class: name });
   }
   out.family("dynomite_node_state", "gauge", "Always 1; the label is the state of this node.")

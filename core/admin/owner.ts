@@ -1,14 +1,18 @@
-/** `/owner?key=K`: the nodes that hold a key, and the order in which reads use them. */
+/** `/owner?key=K`: the nodes that hold a key, where its requests run, and why they fail. */
 import type { OwnerBody } from "../reports/admin_bodies.ts";
+import { FULL_BACKLOG_REMEDY } from "../reports/datacenter_status.ts";
 import { Consistency, consistencyNames } from "../pipeline/consistency.ts";
 import { Access } from "../pipeline/request.ts";
 import { describeAutomatic } from "../contracts/automatic_groups.ts";
-import { describeKeys, type HomeRule, HomeTable } from "../contracts/homes.ts";
+import { describeKeys, type HomeRule, HomeTable, successorsOf } from "../contracts/homes.ts";
 import { owningTokenOf } from "../contracts/key_groups.ts";
 import type { AdminNode, RingNode } from "./admin_node.ts";
 import type { RingView } from "./cluster.ts";
-import { findProblem } from "./home_notices.ts";
+import { describeProblem } from "./home_notices.ts";
+import { describeRule } from "./homes.ts";
+import { regionViewOf } from "./regions.ts";
 import { badValue, json, parseInteger, text } from "./responses.ts";
+import { judgeRule, type RuleVerdict } from "./rule_state.ts";
 
 const DATABASE_MAX = 1023;
 
@@ -16,15 +20,15 @@ const DATABASE_MAX = 1023;
 export interface KeyRules extends Pick<AdminNode, "levels" | "partitioner"> {
   readonly options: Pick<AdminNode["options"], "hash">;
   readonly insight: Pick<AdminNode["insight"], "planKey">;
-  /** The key's rule, and why its requests fail. Undefined if it has no home. */
-  homeOf?(key: Uint8Array, database: number): { rule: HomeRule; problem: string | undefined } | undefined;
+  /** The key's rule, and its verdict for the key's shard. Undefined if it has no home. */
+  homeOf?(key: Uint8Array, database: number, shard: number): { rule: HomeRule; verdict: RuleVerdict } | undefined;
 }
 
 export function keyRulesOf(node: AdminNode): KeyRules {
   const { levels, partitioner, options, insight, homes } = node;
-  const homeOf: KeyRules["homeOf"] = (key, database) => {
+  const homeOf: KeyRules["homeOf"] = (key, database, shard) => {
     const rule = new HomeTable(homes.rules).ofKey(key, 0, key.length, database);
-    return rule && { rule, problem: findProblem(rule, node)?.reason };
+    return rule && { rule, verdict: judgeRule(rule, regionViewOf(node, shard)) };
   };
   return { levels, partitioner, options, insight, homeOf };
 }
@@ -51,7 +55,8 @@ function decodeBase64(value: string): Uint8Array | undefined {
   }
 }
 
-export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: RingView, rules: KeyRules, database = 0) {
+export function describeOwners(key: Uint8Array, view: RingView, rules: KeyRules, database = 0) {
+  const { topology, stateOf, logs } = view;
   const placed = rules.partitioner.tokenOf(key, 0, key.length, database);
   const token = owningTokenOf(topology.groups, placed);
   const { id, nearest } = topology.replicaSetOf(placed);
@@ -65,15 +70,19 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
     const tokens = [...ringOf.get(node)!.tokens];
     return tokens.find((own) => own >= token) ?? tokens[0]!;
   };
-  const { rule, problem } = rules.homeOf?.(key, database) ?? {};
+  const { rule, verdict } = rules.homeOf?.(key, database, id) ?? {};
+  const homeProblem = verdict?.fails.length ? describeProblem([rule!], verdict) : undefined;
   const planOf = (access: Access) => {
     const { nodes, needed, failure } = rules.insight.planKey(key, access, database);
-    const isAtHome = rule !== undefined && (access === Access.Write || rules.levels.read !== Consistency.One);
-    const there = nearest.filter((index) => topology.nodes[index]!.datacenter === rule?.home);
-    if (!isAtHome || nodes.some((index) => there.includes(index))) {
-      return { nodes, needed, problem: (isAtHome ? problem : undefined) ?? failure?.toString() };
+    const isWrite = access === Access.Write;
+    if (rule === undefined || (!isWrite && rules.levels.read === Consistency.One)) {
+      const refusal = isWrite ? findFullBacklog(nodes.map((index) => topology.nodes[index]!), view) : undefined;
+      return { nodes, needed, problem: failure?.toString() ?? refusal };
     }
-    return { nodes: there, needed, problem };
+    const problem = verdict!.fails.includes(isWrite ? "writes" : "reads") ? homeProblem : undefined;
+    const there = nearest.filter((index) => topology.nodes[index]!.datacenter === rule.home);
+    const isHere = rule.home === topology.local.datacenter || nodes.some((index) => there.includes(index));
+    return isHere ? { nodes, needed, problem: failure?.toString() ?? problem } : { nodes: there, needed, problem };
   };
   const [reads, writes] = [planOf(Access.Read), planOf(Access.Write)];
   const tag = rules.partitioner.tagOf(key, database);
@@ -102,11 +111,29 @@ export function describeOwners(key: Uint8Array, { topology, stateOf, logs }: Rin
       };
     }),
     ...rule?.home && { home: rule.home },
+    ...(rule || topology.datacenters.length > 1) && { where: describeWhere(rule, topology.local.datacenter, rules) },
+    ...homeProblem && { remedy: verdict!.remedy },
     reads: reads.nodes.map((index) => topology.nodes[index]!.name),
     read_problem: reads.problem ?? null,
     write_problem: writes.problem ?? null,
     why: explain(origin, primaries !== undefined, reads.needed, rules, rule),
   };
+}
+
+/** Why a primary refuses writes to merged keys; undefined if it doesn't. */
+function findFullBacklog(primaries: readonly RingNode[], { reportOf }: RingView): string | undefined {
+  const full = primaries.flatMap((node) => reportOf?.(node)?.links ?? []).find(({ backlog }) => backlog?.isFull);
+  return full && `the backlog for ${full.datacenter} is full. ${FULL_BACKLOG_REMEDY}`;
+}
+
+function describeWhere(rule: HomeRule | undefined, own: string, { levels }: KeyRules): string {
+  if (rule === undefined) return `Requests run here in ${own}: each datacenter writes this key, and merges the writes.`;
+  if (rule.isMoving) return `Requests wait, because ${describeRule(rule)}.`;
+  const readsHere = levels.read === Consistency.One && rule.home !== own;
+  const successors = successorsOf(rule);
+  return `${readsHere ? "Writes" : "Requests"} run in ${rule.home}, the home of ${describeKeys(rule.keys)}.` +
+    (successors.length > 0 ? ` Its successors are ${successors.join(" and ")}.` : "") +
+    (readsHere ? ` Reads use the copy in ${own}.` : "");
 }
 
 function explain(origin: string, hasPrimary: boolean, needed: number, { levels }: KeyRules, rule?: HomeRule): string {

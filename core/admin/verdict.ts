@@ -18,7 +18,9 @@ const BACKUP_FAULT_SHOWN_MS = 7 * 86_400_000;
 /** `capacity` is an error if it couldn't be read. */
 export function judge(topology: TopologyBody, capacity: CapacityBody | Error): StatusBody {
   const findings = examine(topology, capacity);
-  return { status: findings[0]?.level ?? "healthy", summary: summarize(topology), findings };
+  const { regions, rules } = topology;
+  const status = findings[0]?.level ?? "healthy";
+  return { status, summary: summarize(topology), findings, ...regions && rules && { regions, rules } };
 }
 
 function copiesOf({ length }: readonly Rack[]): string {
@@ -47,6 +49,18 @@ function remedyFor(node: RingNode, { copies }: TopologyBody): string | undefined
   return `${ifLost} replace ${machineOf(node)}${node.loss ? " --lose-keys" : ""}`;
 }
 
+/** The links that are down between two other datacenters, although this node is connected to both. */
+function findRemoteCuts({ regions = [], other_datacenters: others = [] }: TopologyBody): Finding[] {
+  const isConnected = (name: string) => others.some((link) => link.name === name && link.state === "connected");
+  return regions.filter(({ name }) => isConnected(name)).flatMap(({ name: from, links }) =>
+    links.filter(({ name, state }) => state === "unreachable" && isConnected(name)).map(({ name, text }) => ({
+      level: "degraded",
+      text: `in ${from}, ${text}`,
+      remedy: `Check the network between ${from} and ${name}.`,
+    }))
+  );
+}
+
 /** Returns the findings, worst first. Each remedy must work if it is followed literally. */
 export function examine(topology: TopologyBody, capacity: CapacityBody | Error): Finding[] {
   const { client_problems: problems = [], notices, copies } = topology;
@@ -54,7 +68,9 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
   const findings: Finding[] = [];
   const add = (text: string, remedy?: string, level: Finding["level"] = "degraded") =>
     findings.push({ level, text, ...remedy && { remedy } });
-  for (const { about, problem, text, remedy } of notices) {
+  for (const { about, state, problem, text, remedy } of notices) {
+    const isInTable = topology.rules !== undefined && about === "keys" && ["home", "merged"].includes(state);
+    if (isInTable) continue;
     const isAdvice = !problem && ["keys", "members", "settings"].includes(about);
     add(text, remedy, about === "homes" ? "failing" : isAdvice ? "healthy" : "degraded");
   }
@@ -88,8 +104,11 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
     add(text, copies ? undefined : `Run dynomite ring plan rebalance --rack ${datacenter}/${rack}.`, "healthy");
   }
   for (const { state, lag_ms, behind = (lag_ms ?? 0) > LAG_MS, text } of topology.other_datacenters ?? []) {
-    if (state === "connected") add(text, undefined, behind ? "degraded" : "healthy");
+    if (state !== "connected") continue;
+    if (behind) add(text);
+    else if (topology.regions === undefined) add(text, undefined, "healthy");
   }
+  findings.push(...findRemoteCuts(topology));
   if (typeof topology.backup_age_ms === "number") {
     const text = `the newest restorable moment of the continuous backup is ${duration(topology.backup_age_ms)} old`;
     if (topology.backup_age_ms <= BACKUP_AGE_MS_MAX) add(text, undefined, "healthy");

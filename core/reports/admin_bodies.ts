@@ -92,6 +92,57 @@ const notice = looseObject({
   successor: optional(string()),
 });
 
+/** The link from one datacenter to the one that `name` names. */
+const regionLink = looseObject({
+  name: string(),
+  state: string(),
+  /** The number of writes that the datacenter is missing, and the age of the oldest; null if unknown. */
+  writes: nullable(number()),
+  lag_ms: nullable(number()),
+  /** The size of those writes and its limit are those of the fullest node. */
+  backlog_bytes: optional(nullable(number())),
+  backlog_limit_bytes: optional(nullable(number())),
+  /** The keys that may differ because of conflicts, and the conflicts since the nodes started. */
+  unsettled_keys: optional(nullable(number())),
+  conflicts: optional(nullable(number())),
+  /** True if it is `connected`, but the writes or the conflicts of either side take too long. */
+  behind: optional(boolean()),
+  /** True if its nodes seem to be down only because the link is, or has only just come back. */
+  link_down: optional(boolean()),
+  /** What `text` says before the figures. Absent while all is well. */
+  summary: optional(string()),
+  text: string(),
+});
+
+const region = looseObject({
+  name: string(),
+  /** True for the datacenter of the node that responded. */
+  self: boolean(),
+  /** The state of that node's link to it, or if that is `connected`, its `Condition` (admin/rule_state.ts). */
+  state: string(),
+  nodes: number(),
+  nodes_up: number(),
+  /** From the node that responded; null if unknown. */
+  round_trip_ms: nullable(number()),
+  /** Its links to the other datacenters. Empty while none of its nodes can be reached. */
+  links: array(regionLink),
+});
+
+const ruleRow = looseObject({
+  type: picklist(["prefix", "database", "all"]),
+  /** `prefix "bull:"`, `database 1`, `all keys` or `all other keys`. */
+  keys: string(),
+  /** During a move, the new home. Null if the keys are merged, and while the rule is being removed. */
+  home: nullable(string()),
+  successors: array(string()),
+  /** See `RuleVerdict` in admin/rule_state.ts. */
+  state: string(),
+  /** "reads" and "writes", if they fail for the clients of the node that responded. */
+  failing: array(string()),
+  /** Explains the state. Null if all is well. */
+  text: nullable(string()),
+});
+
 /** The body of `/topology`. */
 export const topologyBody = looseObject({
   version: number(),
@@ -120,24 +171,10 @@ export const topologyBody = looseObject({
   notices: optional(array(notice), []),
   datacenters: array(datacenter),
   /** Absent if there are no other datacenters. A datacenter that isn't `connected` also has a notice. */
-  other_datacenters: optional(array(looseObject({
-    name: string(),
-    state: string(),
-    /** The number of writes that the datacenter is missing, and the age of the oldest; null if unknown. */
-    writes: nullable(number()),
-    lag_ms: nullable(number()),
-    /** The size of those writes and its limit are those of the fullest node. */
-    backlog_bytes: optional(nullable(number())),
-    backlog_limit_bytes: optional(nullable(number())),
-    /** The keys that may differ because of conflicts, and the conflicts since the nodes started. */
-    unsettled_keys: optional(nullable(number())),
-    conflicts: optional(nullable(number())),
-    /** True if it is `connected`, but the writes or the conflicts of either side take too long. */
-    behind: optional(boolean()),
-    /** True if its nodes seem to be down only because the link is, or has only just come back. */
-    link_down: optional(boolean()),
-    text: string(),
-  }))),
+  other_datacenters: optional(array(regionLink)),
+  /** These two are absent if there are no other datacenters. */
+  regions: optional(array(region)),
+  rules: optional(array(ruleRow)),
   /** The shards; null with `replication: leaderless`. */
   placements: nullable(
     array(
@@ -278,6 +315,10 @@ export const ownerBody = looseObject({
   owners: array(owner),
   /** The datacenter that runs the key's requests. Absent if it has no home. */
   home: optional(string()),
+  /** A sentence that says where its requests run. Absent in a cluster of one datacenter, unless it has a home. */
+  where: optional(string()),
+  /** What to do about a problem of its home, in complete sentences. */
+  remedy: optional(string()),
   /** Names of the nodes that reads use, in order. */
   reads: array(string()),
   /** Why reads or writes fail; null if they work. */
@@ -342,6 +383,9 @@ export type NodeReplicas = InferOutput<typeof nodeReplicas>;
 export type RingNode = InferOutput<typeof ringNode>;
 export type RingRack = InferOutput<typeof rack>;
 export type RingDatacenter = InferOutput<typeof datacenter>;
+export type RegionLink = InferOutput<typeof regionLink>;
+export type Region = InferOutput<typeof region>;
+export type RuleRow = InferOutput<typeof ruleRow>;
 export type Notice = {
   about: string;
   name: string | null;

@@ -1,6 +1,6 @@
 /** The verdict on a cluster, which `dynomite status` and the dashboard show (admin/verdict.ts). */
 import { bytes, count, duration } from "../lib/amounts.ts";
-import type { RingNode } from "./admin_bodies.ts";
+import type { Region, RingNode, RuleRow } from "./admin_bodies.ts";
 
 /** The index is the exit code of `dynomite status`, as for the checks of Nagios. */
 export const statusLevels = ["healthy", "degraded", "failing", "unknown"] as const;
@@ -17,6 +17,9 @@ export interface StatusBody {
   readonly summary: string;
   /** The worst first. */
   readonly findings: readonly Finding[];
+  /** These two are absent in a cluster of one datacenter. */
+  readonly regions?: readonly Region[];
+  readonly rules?: readonly RuleRow[];
 }
 
 /** The stats port of a node that doesn't run yet sends this header with status 503 (admin/starting.ts). */

@@ -104,10 +104,11 @@ type Owner = OwnerBody["owners"][number];
 
 /** The replicas of a key, the order in which reads use them, and the explanation of the node. */
 export function describeOwners(answer: OwnerBody): string[] {
-  const { key, hashed, token, owners, reads, read_problem, write_problem, why } = answer;
+  const { key, hashed, token, owners, reads, read_problem, write_problem, where, remedy, why } = answer;
   const tag = hashed === null ? "" : ` (from the hash tag ${JSON.stringify(hashed)})`;
   return [
     `key ${JSON.stringify(key)} has the token ${token}${tag}`,
+    ...where === undefined ? [] : wrap(printable(where), TEXT_WIDTH),
     "",
     ...formatTable(ownerColumns, owners),
     "",
@@ -120,6 +121,8 @@ export function describeOwners(answer: OwnerBody): string[] {
       TEXT_WIDTH,
     ),
     ...write_problem === null ? [] : wrap(printable(`Writes fail: ${write_problem}.`), TEXT_WIDTH),
+    // A command stays on one line, so that it can be pasted.
+    ...remedy === undefined ? [] : [printable(remedy)],
     ...wrap(printable(why), TEXT_WIDTH),
   ];
 }

@@ -6,6 +6,7 @@ import { type StatusBody, statusLevels } from "../../../core/reports/status.ts";
 import { say } from "../ring/apply.ts";
 import { AdminError, StartingError } from "../shared/admin_client.ts";
 import type { Command } from "../shared/command.ts";
+import { regionLines } from "./region_lines.ts";
 
 export { examine } from "../../../core/admin/verdict.ts";
 export type { Finding } from "../../../core/reports/status.ts";
@@ -34,7 +35,7 @@ export const status: Command<{ json: true }> = {
     if (json) console.log(JSON.stringify(verdict));
     else {
       const lines = verdict.findings.flatMap(({ text, remedy }) => [`- ${text}`, ...remedy ? [`  ${remedy}`] : []]);
-      say([`${verdict.status}: ${verdict.summary}`, ...lines]);
+      say([`${verdict.status}: ${verdict.summary}`, ...lines, ...regionLines(verdict)]);
     }
     return statusLevels.indexOf(verdict.status);
   },

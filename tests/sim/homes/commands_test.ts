@@ -67,7 +67,7 @@ testInRegions("status shows the rules, and the way out if a home is unreachable 
   const failing = async () => (await us.status()).filter(({ level }) => level === "failing");
   for (const keys of ["a:", "b:"]) await paste(us, `dynomite home ${keys} eu`);
   const text = 'eu is the home of the keys that begin with "a:", the keys that begin with "b:"; requests run there';
-  assertStringIncludes((await us.status())[0]!.text, text);
+  assertStringIncludes(await ask("/topology"), JSON.stringify(text).slice(0, -1));
   assertMatch(await ask("/metrics"), /\ndynomite_home_rules 2\n[^]*\ndynomite_home_rules_moving 0\n/);
   assertMatch(await ask("/events"), /made eu the home of the keys that begin with/);
   const [homed, other] = [JSON.parse(await ask("/owner?key=a:1")), JSON.parse(await ask("/owner?key=c:1"))];
@@ -78,11 +78,12 @@ testInRegions("status shows the rules, and the way out if a home is unreachable 
 
   eu.kill();
   await world.sleep(10_000);
-  const [a, b] = await failing();
-  assertEquals(a!.text, 'requests fail: eu, the home of the keys that begin with "a:", is unreachable');
+  assertEquals((await failing()).map(({ remedy }) => remedy), ["If eu is lost: dynomite home --from eu us --force"]);
   assertMatch(JSON.parse(await ask("/owner?key=a:1")).write_problem, /^eu, .* is unreachable$/);
-  await paste(us, a!.remedy!);
-  assertEquals([await call(us, "INCR a:1"), await failing()], ["1", [b]]);
+  await paste(us, "dynomite home a: us --force");
+  assertEquals([await call(us, "INCR a:1"), (await failing()).map(({ text }) => text)], ["1", [
+    'requests fail: eu, the home of the keys that begin with "b:", is unreachable',
+  ]]);
 
   assertMatch(await paste(us, "dynomite ring plan remove --datacenter eu --apply --lose-keys"), /eu is the home of/);
   const [gone] = await failing();
@@ -100,7 +101,7 @@ for (const change of ["q us", "q --undo"]) {
     world.cut("eu");
     assertMatch(await moved, /^error: the keys are closed, and the move still waits for eu/);
     const { level, text, remedy } = (await us.status())[0]!;
-    assertMatch(`${level} ${text}`, /^failing requests fail: for \d+ s, the home of .*; the move waits for eu$/);
+    assertMatch(`${level} ${text}`, /^failing requests fail: the .* "q" began \d+ s ago, and waits for eu$/);
     assertStringIncludes(await call(us, "INCR q"), `dynomite home ${change} --force`);
     assertStringIncludes(await us.adminClient().getText("/metrics"), "\ndynomite_home_rules_moving 1\n");
     assertMatch(await paste(us, remedy!), /may be missing/);
@@ -145,7 +146,7 @@ testInRegions("dynomite merge makes exceptions to a home, in the same table", sm
   await run("home session:lock: --undo");
   await run("merge --all");
   assertEquals([await isLocal("GET a"), us.node!.coordinator.homes], [true, undefined]);
-  assertEquals((await us.status())[0], { level: "healthy", text: "all datacenters merge database 1, all keys" });
+  assertMatch(await run("status"), /\ndatabase 1 +- +- +merged\nall other keys +- +- +merged$/);
 });
 
 testInRegions("a lone node keeps a rule that merges keys", { ...small, nodes: { eu: 1 } }, async (world) => {

@@ -31,8 +31,8 @@ testInRegions("a cluster that gets a second datacenter stays one Redis throughou
   const given = numbers.filter((text) => /^\d+$/.test(text));
   assertEquals([new Set(given).size, await call(world.in("us")[0]!, "GET n")], [given.length, `${given.length}`]);
   assertEquals(await rulesIn(world, "us"), "eu is the home of all keys");
-  for (const { text } of [(await world.in("eu")[0]!.status())[0]!, (await world.in("us")[0]!.status())[0]!]) {
-    assertMatch(text, /^eu is the home of all keys; requests run there, with a round trip of 6\d ms from us$/);
+  for (const datacenter of ["eu", "us"]) {
+    assertMatch(await paste(world.in(datacenter)[0]!, "dynomite status"), /round trip 6\d ms\n[^]*\nall keys +eu /);
   }
 });
 

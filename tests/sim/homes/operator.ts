@@ -6,10 +6,11 @@ import { AdminError } from "../../../conf/cli/shared/admin_client.ts";
 import { readCommand } from "../../../conf/cli/shared/arguments.ts";
 import type { Command } from "../../../conf/cli/shared/command.ts";
 import { FlagError } from "../../../conf/cli/shared/getopt.ts";
+import { status } from "../../../conf/cli/status/status.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
 
-const commands: Readonly<Record<string, Command>> = { home, merge, remove: removeCommand, ring };
+const commands: Readonly<Record<string, Command>> = { home, merge, remove: removeCommand, ring, status };
 
 /** Runs the `dynomite` command at the end of `text`. Returns its output, and its error after `error: `. */
 export async function paste(machine: Machine, text: string): Promise<string> {

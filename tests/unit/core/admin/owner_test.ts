@@ -1,11 +1,14 @@
 import { assertEquals, assertStringIncludes } from "@std/assert";
 import { describeOwners, type KeyRules, showOwners } from "../../../../core/admin/owner.ts";
+import { judgeRule } from "../../../../core/admin/rule_state.ts";
+import type { NodeReport } from "../../../../core/reports/node_report.ts";
 import { Consistency } from "../../../../core/pipeline/consistency.ts";
 import type { LogReport } from "../../../../core/frontend/node_view.ts";
 import { Failure, FailureKind } from "../../../../core/pipeline/reply.ts";
 import { Access } from "../../../../core/pipeline/request.ts";
 import { Partitioner } from "../../../../core/ring/partitioner.ts";
 import { murmur } from "../../../../core/ring/hash/murmur.ts";
+import { homeRule, regionView } from "../../../support/home_rules.ts";
 import { ringView } from "../../../support/ring_view.ts";
 
 const encode = (text: string) => new TextEncoder().encode(text);
@@ -94,6 +97,25 @@ Deno.test("describeOwners() returns what the planner says of reads and writes", 
     "Dynomite: write needs 2 of 2 racks",
   ]);
   assertStringIncludes(answer.why, "Reads at dc_quorum go to all replicas listed in reads, and need 2 replies.");
+});
+
+Deno.test("describeOwners() says that only writes need the home, if reads are local", () => {
+  const rule = homeRule("all", "dc2", { successors: ["us", "ap"] });
+  const verdict = judgeRule(rule, regionView("dc1", { dc2: "unreachable" }, { levels: numbered.levels }));
+  const insight = { planKey: () => ({ nodes: [0], needed: 1, failure: undefined }) };
+  const answer = describeOwners(encode("5"), view, { ...numbered, insight, homeOf: () => ({ rule, verdict }) });
+  assertEquals([answer.where, answer.read_problem, answer.write_problem, answer.remedy], [
+    "Writes run in dc2, the home of all keys. Its successors are us and ap. Reads use the copy in dc1.",
+    null,
+    "dc2, the home of all keys, is unreachable",
+    "If dc2 is lost, us takes over by itself within five seconds.",
+  ]);
+});
+
+Deno.test("describeOwners() says that a full backlog refuses the writes of a merged key", () => {
+  const report = { links: [{ datacenter: "dc2", backlog: { isFull: true } }] } as unknown as NodeReport;
+  const { read_problem, write_problem } = describeOwners(encode("5"), { ...view, reportOf: () => report }, numbered);
+  assertEquals([read_problem, write_problem?.split(".")[0]], [null, "the backlog for dc2 is full"]);
 });
 
 Deno.test("showOwners() accepts keys as text or base64", async () => {

@@ -94,6 +94,8 @@ Deno.test("describeOwners() shows the replicas of a key in the order in which re
     "Reads fail: Dynomite: read needs 2 of 2 racks.",
     "Writes fail: Storage: OOM.",
   ]);
+  const homed = describeOwners({ ...failing, where: "Requests run in eu.", remedy: "Start eu." });
+  assertEquals([homed[1], homed[10]], ["Requests run in eu.", "Start eu."]);
   const ordered = { ...owner, owners: owner.owners.map((node, i) => ({ ...node, primary: i < 2 })) };
   assertEquals(describeOwners(ordered).slice(3, 6), [
     "dc1         rack1  10.0.1.1:8101      0  NORMAL   primary  <- queried node",
