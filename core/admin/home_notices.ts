@@ -72,8 +72,9 @@ export function describeProblem(rules: readonly HomeRule[], { predicate }: RuleV
 }
 
 function listKeys(rules: readonly HomeRule[]): string {
-  const rest = rules.length > SHOWN ? `, and ${rules.length - SHOWN} more (dynomite home --list)` : "";
-  return rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys)).join(", ") + rest;
+  const items = rules.slice(0, SHOWN).map(({ keys }) => describeKeys(keys));
+  if (rules.length > SHOWN) items.push(`${rules.length - SHOWN} more (dynomite home --list)`);
+  return items.length === 1 ? items[0]! : `${items.slice(0, -1).join(", ")} and ${items.at(-1)}`;
 }
 
 /** A node knows only its own round trips. */

@@ -128,10 +128,10 @@ function remedyForHome(home: string, rule: HomeRule, view: RegionView): string {
   const missing = [...new Set([...successors, successor])].filter((name) => !isUp(name, view));
   if (missing.length === 0) return `${start}If ${home} is lost: ${command}`;
   const others = missing.join(" and ");
-  const failover = successors.length > 0
-    ? " The keys fail over by themselves where two of their three datacenters are up."
-    : "";
-  const doubt = `${others} can't serve either, so first check whether ${view.own} is cut off.${failover}`;
-  if (isUp(successor, view)) return `${start}${doubt} If ${home} and ${others} are lost: ${command}`;
-  return `${start}${doubt} If ${home} is lost, run this where ${successor} is reachable, or name another datacenter if that is lost too: ${command}`;
+  const hint = ", because the keys fail over by themselves where two of their three datacenters are up";
+  const doubt = `${start}${others} can't serve either. Check whether ${view.own} is cut off` +
+    `${successors.length > 0 ? hint : ""}.`;
+  if (isUp(successor, view)) return `${doubt} If ${home} and ${others} are lost: ${command}`;
+  const loss = successors.length > 0 ? "two are" : `${home} is`;
+  return `${doubt} If ${loss} lost, force the keys to ${successor}, unless that is lost too: ${command}`;
 }

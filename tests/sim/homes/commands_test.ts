@@ -66,7 +66,7 @@ testInRegions("status shows the rules, and the way out if a home is unreachable 
   const ask = (path: string) => us.adminClient().getText(path);
   const failing = async () => (await us.status()).filter(({ level }) => level === "failing");
   for (const keys of ["a:", "b:"]) await paste(us, `dynomite home ${keys} eu`);
-  const text = 'eu is the home of the keys that begin with "a:", the keys that begin with "b:"; requests run there';
+  const text = 'eu is the home of the keys that begin with "a:" and the keys that begin with "b:"; requests run there';
   assertStringIncludes(await ask("/topology"), JSON.stringify(text).slice(0, -1));
   assertMatch(await ask("/metrics"), /\ndynomite_home_rules 2\n[^]*\ndynomite_home_rules_moving 0\n/);
   assertMatch(await ask("/events"), /made eu the home of the keys that begin with/);

@@ -122,7 +122,7 @@ testWithRules("MGET, DEL and flushes work over several homes, and status names a
   const { level, text, remedy } = (await us.status())[0]!;
   assertMatch(`${level} ${text}`, /^degraded 1 request failed for using keys of two homes: eu for all keys, and us/);
   await paste(us, remedy!);
-  assertEquals([await call(eu, "MSET a 1 us:b 2"), (await us.status())[0]!.level], ["OK", "healthy"]);
+  assertEquals([await call(eu, "MSET a 1 us:b 2"), await us.status()], ["OK", []]);
 });
 
 testWithRules("a flush of several homes comes between the requests of each", async (world) => {

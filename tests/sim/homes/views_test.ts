@@ -59,7 +59,7 @@ testInRegions("status shows each datacenter, its links and the rules, also when 
   for (const machine of [us, ap]) {
     assertEquals((await problemsAt(machine)).filter(({ level }) => level === "failing"), [{
       level: "failing",
-      text: 'requests fail: eu, the home of the keys that begin with "bull:", all keys, is unreachable',
+      text: 'requests fail: eu, the home of the keys that begin with "bull:" and all keys, is unreachable',
       remedy,
     }]);
     const [homed, merged] = [await lookUp(machine, "k"), await lookUp(machine, "session:1")];

@@ -89,7 +89,7 @@ Deno.test("noticesOfRules() has one notice for all rules of a lost home, before 
   ];
   const notices = noticesOfRules(rules, regionView("us", { eu: lost }, { isCut: (_, to) => to === "eu" }));
   assertEquals(notices.map(({ about, text }) => `${about}: ${text}`), [
-    'homes: requests fail: eu, the home of the keys that begin with "b:", database 1, database 2, database 3, and 2 ' +
+    'homes: requests fail: eu, the home of the keys that begin with "b:", database 1, database 2, database 3 and 2 ' +
     "more (dynomite home --list), is unreachable",
     'home-risk: us, the home of the keys that begin with "a:", has lost its successor eu, so only two of the three ' +
     "datacenters are left",
