@@ -4,10 +4,14 @@
  */
 import { assert, assertEquals, assertLessOrEqual, assertMatch, assertStringIncludes } from "@std/assert";
 import type { Page } from "playwright-core";
+import { describeLink } from "../../core/admin/cluster.ts";
+import { noticesOfRules } from "../../core/admin/home_notices.ts";
+import { describeRules } from "../../core/admin/regions.ts";
 import { accessibilityFindings } from "../support/accessibility.ts";
 import { BROWSER, Browser, type WatchedPage } from "../support/browser.ts";
 import { startConfiguredCluster } from "../support/cluster/configured.ts";
 import { NamespaceCluster } from "../support/cluster/namespaces.ts";
+import { homeRule, regionView } from "../support/home_rules.ts";
 import { freePort, Program, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, NAMESPACES, testWith } from "../support/real_servers.ts";
@@ -28,8 +32,13 @@ async function text(page: Page, selector: string): Promise<string> {
   return await page.locator(selector).first().textContent() ?? "";
 }
 
+/** The target, the state and the figures of the first link. */
 function datacenterRow(page: Page): Promise<string[]> {
-  return page.locator("#datacenters-body tr > *").allTextContents();
+  return page.locator(".links li").first().locator(".target, .chip, .figures > *").allTextContents();
+}
+function idleLink(name: string, limit: string, conflicts: number): string[] {
+  const backlog = `backlog 0 writes, 0 B of ${limit}`;
+  return [`to ${name}`, "connected", "lag 0.0 s", backlog, "0 unsettled keys", `${conflicts} conflicts`];
 }
 function untilRow(page: Page, expected: readonly string[]): Promise<void> {
   return until("the row is shown", async () => (await datacenterRow(page)).join() === expected.join())
@@ -172,14 +181,15 @@ testWith(
     await client.pipeline(Array.from({ length: 1200 }, (_, i) => ["SET", `key${i}`, "x".repeat(1024)]));
     const writtenAt = Date.now();
     await untilText(page, "#notices", "dc2 can't be reached; 1,200 writes wait (");
-    await untilText(page, "#datacenters-body", "unreachable");
+    await untilText(page, ".links .chip", "unreachable");
     // The figures can be several seconds old.
     const minimum = (Date.now() - writtenAt) / 1000;
-    await until("the lag has grown", async () => parseFloat((await datacenterRow(page))[2]!) >= minimum);
+    const secondsIn = (lag: string) => parseFloat(lag.slice("lag ".length));
+    await until("the lag has grown", async () => secondsIn((await datacenterRow(page))[2]!) >= minimum);
     const [name, state, lag, backlog, ...conflicts] = await datacenterRow(page);
-    assertEquals([name, state, conflicts], ["dc2", "unreachable", ["0", "0"]]);
-    assertLessOrEqual(parseFloat(lag!), (Date.now() - begunAt) / 1000 + 0.1);
-    assertMatch(backlog!, /^1\.[23]\d? MB of 1 GB$/);
+    assertEquals([name, state, conflicts], ["to dc2", "unreachable", ["0 unsettled keys", "0 conflicts"]]);
+    assertLessOrEqual(secondsIn(lag!), (Date.now() - begunAt) / 1000 + 0.1);
+    assertMatch(backlog!, /^backlog 1,200 writes, 1\.[23]\d? MB of \d+ [MG]B$/);
     await untilText(page, "#health-note", "dc2 can’t be reached");
     assertEquals(await states(page), ["NORMAL", "NORMAL", "DOWN"]);
     assertEquals(await accessibilityFindings(page), []);
@@ -189,8 +199,7 @@ testWith(
 
     other.kill("SIGCONT");
     await untilText(page, "#notices", "dc2 is reachable again after ");
-    await untilText(page, "#notices", "dc2 is connected");
-    await untilRow(page, ["dc2", "connected", "0.0 s", "0 B of 1 GB", "0", "0"]);
+    await untilRow(page, idleLink("dc2", backlog!.split(" of ")[1]!, 0));
     await untilText(page, "#health-value", "3 of 3 up");
     assertQuiet(watched);
     program.kill("SIGTERM");
@@ -220,17 +229,62 @@ testWith([BROWSER, NAMESPACES], "/ui shows the backlog's limit, and the conflict
   const { page } = await browser.open(`http://${eu.statsAddress}/ui`);
   await page.getByLabel("admin_token or password").fill("open-sesame");
   await page.keyboard.press("Enter");
-  await untilRow(page, ["us", "connected", "0.0 s", "0 B of 100 MB", "0", "0"]);
+  await untilRow(page, idleLink("us", "100 MB", 0));
   const heal = await network.cut([eu], [us]);
   for (const node of [us, eu]) {
     using client = await node.connect();
     await client.pipeline(Array.from({ length: 7 }, (_, i) => ["RPUSH", `list${i}`, "x".repeat(100 * 1024)]));
   }
-  await untilText(page, "#datacenters-body", "unreachable");
+  await untilText(page, ".links .chip", "unreachable");
   // A push has its element twice: in the command, and by name.
-  await untilText(page, "#datacenters-body", "1.37 MB of 100 MB");
+  await untilText(page, ".links", "1.37 MB of 100 MB");
   await heal();
-  await untilRow(page, ["us", "connected", "0.0 s", "0 B of 100 MB", "0", "7"]);
+  await untilRow(page, idleLink("us", "100 MB", 7));
+});
+
+testWith([BROWSER], "/ui begins with the datacenters and the rules, also on a phone", async () => {
+  await using server = new UiServer(fixture(racksOf("eu:3x1")));
+  await using browser = await Browser.start();
+  const watched = await browser.open(server.address, { width: 390, height: 844 });
+  const { page } = watched;
+  await untilText(page, "#health-value", "3 of 3 up");
+  assertEquals(await page.locator("#regions-card, #rules-card, #key-database").filter({ visible: true }).count(), 0);
+
+  const made = server.fixture = fixture(racksOf("us:3x1,eu:3x1,ap:1x1"));
+  const [names, prefix] = [["us", "eu", "ap"], `<img/src=x>${"x".repeat(240)}`];
+  const unsent = { writes: 1200, ms: 300, bytes: 2048, bytesMax: 2 ** 30 };
+  const regions = names.map((name) => ({
+    ...{ name, self: name === "us", state: "up", nodes: 3, nodes_up: 3, round_trip_ms: 61 },
+    links: names.filter((to) => to !== name).map((name) =>
+      describeLink({ name, unsent, settling: undefined }, undefined)
+    ),
+  }));
+  const rules = [homeRule(`prefix ${prefix}`, "eu"), homeRule("all", "us", { successors: ["eu", "ap"] })];
+  made.topology = { ...made.topology, regions, rules: describeRules(rules, regionView("us")) };
+  await untilText(page, "#rules-body", prefix);
+  assertEquals(await page.locator(".region h3").allTextContents(), names);
+  assertEquals(await datacenterRow(page), ["to eu", "connected", "lag 0.3 s", "backlog 1,200 writes, 2 KB of 1 GB"]);
+  const cells = await page.locator("#rules-body tr:last-child > *").allTextContents();
+  assertEquals(cells, ["all other keys", "us", "eu, ap", "up"]);
+  assertLessOrEqual((await page.locator("#regions-card").boundingBox())!.y, 200);
+
+  const { owner } = made;
+  made.owner = (key) => ({ ...owner(key), where: "Requests run in eu." });
+  await page.getByLabel("Find a key’s replicas").fill("k");
+  await page.keyboard.press("Enter");
+  await untilText(page, "#owner-result > :first-child", "Requests run in eu.");
+  // Nothing in the ring changes, and the answer is still renewed.
+  const view = regionView("us", { eu: "no-quorum" });
+  made.owner = (key) => ({ ...owner(key), read_problem: "no quorum", write_problem: "no quorum", remedy: "Start it." });
+  made.topology = { ...made.topology, rules: describeRules(rules, view), notices: noticesOfRules(rules, view) };
+  await untilText(page, "#owner-result", "Requests fail: no quorum.Start it.");
+  await untilText(page, "#rules-body .summary", "reads and writes fail: eu has no quorum");
+  await untilText(page, ".outage", prefix);
+  const hidden = "((frame) => frame.scrollWidth - frame.clientWidth)(document.querySelector('#rules-card .scroll'))";
+  assertEquals([await page.evaluate(hidden), await page.evaluate("document.documentElement.scrollWidth")], [0, 390]);
+  assertEquals(await page.locator("main img, #notices img").count(), 0);
+  assertEquals(await accessibilityFindings(page), []);
+  assertQuiet(watched);
 });
 
 testWith([BROWSER], "/ui counts machines, and has the verdict of dynomite status", async () => {

@@ -1,10 +1,10 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The tables of other datacenters, capacity, events, the slow log, the clients, and the hot and big keys. */
+/** The tables of capacity, events, the slow log, the clients, and the hot and big keys. */
 import { byId, element, setText, syncRows } from "./dom.js";
 import { bytes, count, duration, NONE, percent, plural, rate, timeOfDay } from "./format.js";
 
-/** @import { CapacityBody, ClusterEvent, TopologyBody } from "../../reports/admin_bodies.ts" */
+/** @import { CapacityBody, ClusterEvent } from "../../reports/admin_bodies.ts" */
 /** @import { BigKeysBody } from "../../reports/insight.ts" */
 /** @import { ClientUsageJson } from "../../stats/client_usage.ts" */
 /** @import { HotKeysJson } from "../../stats/hot_keys.ts" */
@@ -46,19 +46,6 @@ function bar(share) {
  */
 function usage(used, limit) {
   return used === null || !limit ? [bytes(used)] : [bar(100 * used / limit), `${bytes(used)} of ${bytes(limit)}`];
-}
-
-/** @param {TopologyBody} topology */
-export function showDatacenters({ other_datacenters: others = [] }) {
-  byId("datacenters-card").hidden = others.length === 0;
-  syncRows(byId("datacenters-body"), others, (item) => item.name, () => row(6), (at, item) => {
-    const { name, lag_ms, backlog_bytes = null, backlog_limit_bytes = null, unsettled_keys, conflicts } = item;
-    const state = item.behind ? "behind" : item.state;
-    const lag = lag_ms === null ? NONE : `${(lag_ms / 1000).toFixed(1)} s`;
-    fill(at, [name, state, lag, "", count(unsettled_keys ?? null), count(conflicts ?? null)]);
-    at.children[1]?.classList.toggle("behind", state !== "connected");
-    at.children[3]?.replaceChildren(...usage(backlog_bytes, backlog_limit_bytes));
-  });
 }
 
 /** @param {CapacityBody} nodes */

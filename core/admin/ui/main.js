@@ -8,18 +8,11 @@ import { byId, setText } from "./dom.js";
 import { count, duration, rate } from "./format.js";
 import { CacheHistory } from "./cache_history.js";
 import { History } from "./history.js";
-import {
-  showBigKeys,
-  showCapacity,
-  showClients,
-  showDatacenters,
-  showEvents,
-  showHotKeys,
-  showSlowLog,
-} from "./lists_view.js";
+import { showBigKeys, showCapacity, showClients, showEvents, showHotKeys, showSlowLog } from "./lists_view.js";
 import { NodesView } from "./nodes_view.js";
 import { OwnerView } from "./owner_view.js";
 import { Poller } from "./poller.js";
+import { showRegions } from "./regions_view.js";
 import { RingView } from "./ring_view.js";
 import { changesOf, showCache, showHealth, showIdentity, showMeasures, showStatus } from "./summary_view.js";
 import { startTheme } from "./theme.js";
@@ -153,12 +146,13 @@ function showTopology(body) {
   const isFirst = topology === undefined;
   topology = next;
   nodes.show(next);
-  showDatacenters(next);
+  showRegions(next);
+  owner.refresh(next);
   const health = showHealth(next);
   // Lag and traffic change constantly, and don't affect the drawing.
   const changing = ["replicas", "keys", "requests_per_second", "errors_per_second", "latency_99th", "missed_writes"];
   const text = JSON.stringify(
-    { ...next, placements: null, notices: null, other_datacenters: null },
+    { ...next, placements: null, notices: null, other_datacenters: null, regions: null, rules: null },
     (name, value) => changing.includes(name) ? undefined : value,
   );
   if (text === ringText) return;
@@ -166,7 +160,6 @@ function showTopology(body) {
   ring.show(next);
   // For screen readers: changes, and problems that exist at the start.
   if (changes !== "" || isFirst) setText(byId("announcer"), `${changes}${changes === "" ? "" : ". "}${health}`);
-  owner.refresh(next);
 }
 
 /**

@@ -26,6 +26,8 @@ import ownerView from "./owner_view.js" with { type: "text" };
 import pageStyle from "./page.css" with { type: "text" };
 import partsStyle from "./parts.css" with { type: "text" };
 import poller from "./poller.js" with { type: "text" };
+import regionsStyle from "./regions.css" with { type: "text" };
+import regionsView from "./regions_view.js" with { type: "text" };
 import replicas from "./replicas.js" with { type: "text" };
 import ringStyle from "./ring.css" with { type: "text" };
 import ringGeometry from "./ring_geometry.js" with { type: "text" };
@@ -49,6 +51,7 @@ const files: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "page.css": [CSS, pageStyle],
   "header.css": [CSS, headerStyle],
   "parts.css": [CSS, partsStyle],
+  "regions.css": [CSS, regionsStyle],
   "ring.css": [CSS, ringStyle],
   "uplot.css": [CSS, uplotStyle],
   "uplot.js": [JS, `/*!\n${uplotLicense.trim()}\n*/\n${uplot}`],
@@ -67,6 +70,7 @@ const files: Readonly<Record<string, readonly [type: string, text: string]>> = {
   "nodes_view.js": [JS, nodesView],
   "owner_view.js": [JS, ownerView],
   "poller.js": [JS, poller],
+  "regions_view.js": [JS, regionsView],
   "replicas.js": [JS, replicas],
   "ring_geometry.js": [JS, ringGeometry],
   "ring_view.js": [JS, ringView],

@@ -1,6 +1,6 @@
 // @ts-check
 /// <reference lib="dom" />
-/** The search for the replicas of a key: the nodes that hold it, and the order in which reads use them. */
+/** The search for the replicas of a key: where its requests run, why they fail, and the nodes that hold it. */
 import { ApiError } from "./api.js";
 import { byId, element } from "./dom.js";
 import { plural } from "./format.js";
@@ -16,6 +16,7 @@ export class OwnerView {
   #onChange;
   #input = /** @type {HTMLInputElement} */ (byId("key"));
   #encoding = /** @type {HTMLSelectElement} */ (byId("key-encoding"));
+  #database = /** @type {HTMLInputElement} */ (byId("key-database"));
   #clear = byId("key-clear");
   #result = byId("owner-result");
   #status = byId("owner-status");
@@ -25,6 +26,9 @@ export class OwnerView {
   #nameOf = ({ name }) => name;
   /** Number of the last query; responses to earlier ones are ignored. */
   #queryNumber = 0;
+  #answeredNumber = 0;
+  /** The response that is shown. An equal one isn't rendered again, which would lose the focus and the selection. */
+  #shown = "";
 
   /**
    * @param {Api} api
@@ -39,6 +43,7 @@ export class OwnerView {
       this.#query = {
         key: this.#input.value,
         ...(this.#encoding.value === "base64" ? { encoding: "base64" } : {}),
+        ...(this.#database.value === "" ? {} : { db: this.#database.value }),
       };
       void this.#search(true);
     });
@@ -50,13 +55,14 @@ export class OwnerView {
   }
 
   /**
-   * Repeats the query after the ring changed.
+   * Repeats the query, because the key's primary or home may have changed.
    *
    * @param {TopologyBody} topology
    */
   refresh(topology) {
     this.#nameOf = namer(topology);
-    if (this.#query !== undefined) void this.#search(false);
+    byId("key-database-field").hidden = topology.regions === undefined || topology.protocol === "memcached";
+    if (this.#query !== undefined && this.#answeredNumber === this.#queryNumber) void this.#search(false);
   }
 
   #reset() {
@@ -74,14 +80,20 @@ export class OwnerView {
     try {
       const ownership = /** @type {OwnerBody} */ (await this.#api.get("owner", this.#query));
       if (number !== this.#queryNumber) return;
+      const text = JSON.stringify(ownership);
+      if (text === this.#shown && !isNew) return;
+      this.#shown = text;
       this.#show(ownership, isNew);
       this.#onChange(ownership);
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       if (number !== this.#queryNumber || !isNew) return;
+      this.#shown = "";
       this.#result.replaceChildren(element("p", { class: "problem" }, `Search failed: ${error.message}`));
       this.#status.textContent = `Search failed: ${error.message}`;
       this.#onChange(undefined);
+    } finally {
+      this.#answeredNumber = Math.max(this.#answeredNumber, number);
     }
     this.#clear.hidden = false;
   }
@@ -90,7 +102,9 @@ export class OwnerView {
    * @param {OwnerBody} ownership
    * @param {boolean} isNew
    */
-  #show({ key, hashed, token, owners, why }, isNew) {
+  #show(ownership, isNew) {
+    const { key, hashed, token, owners, where, why } = ownership;
+    const problems = describeProblems(ownership);
     const up = owners.filter((owner) => serves(owner.state)).length;
     const heading = element("p", { class: "owner-heading" }, "Key ", element("code", {}, key), ` has token ${token}`);
     if (hashed !== undefined && hashed !== null && hashed !== key) {
@@ -114,12 +128,26 @@ export class OwnerView {
     }
     const reason = element("details", { class: "why" }, element("summary", {}, "Explanation"), why);
     reason.open = this.#result.querySelector("details")?.open ?? false;
-    this.#result.replaceChildren(heading, list, reason);
+    this.#result.replaceChildren(
+      ...where === undefined ? [] : [element("p", { class: "owner-where" }, where)],
+      ...problems.map((text) => element("p", { class: "owner-problem" }, text)),
+      heading,
+      list,
+      reason,
+    );
     if (isNew) {
       const named = owners.map((owner) => `${this.#nameOf(owner)} in ${owner.rack}, ${owner.state}`).join("; ");
-      this.#status.textContent = `Key ${key} has token ${token}. ${plural(owners.length, "replica")}: ${named}.`;
+      const replicas = `Key ${key} has token ${token}. ${plural(owners.length, "replica")}: ${named}.`;
+      this.#status.textContent = [where ?? [], problems, replicas].flat().join(" ");
     }
   }
+}
+
+/** @param {OwnerBody} ownership */
+function describeProblems({ read_problem: reads, write_problem: writes, remedy }) {
+  const kinds = reads === writes ? [["Requests", reads]] : [["Reads", reads], ["Writes", writes]];
+  const problems = kinds.flatMap(([kind, problem]) => problem ? [`${kind} fail: ${problem}.`] : []);
+  return remedy === undefined ? problems : [...problems, remedy];
 }
 
 /** @param {number} number */
