@@ -6,11 +6,11 @@ import { assert, assertEquals, assertMatch } from "@std/assert";
 import { parse } from "@std/yaml";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
 import { DC_ONE } from "../support/levels.ts";
-import { freePort } from "../support/program.ts";
+import { freePort, until } from "../support/program.ts";
 import { type Family, parseMetrics } from "../support/prometheus_text.ts";
 import { type Expression, parsePromql } from "../support/promql.ts";
 import { RespClient } from "../support/resp_client.ts";
-import { startEmbeddedNode } from "../support/test_node.ts";
+import { startEmbeddedNode, untilReady } from "../support/test_node.ts";
 import { faultRemedies } from "../../core/reports/health.ts";
 import { nodeStates } from "../../core/contracts/node_state.ts";
 import dashboardJson from "../../conf/deploy/grafana/dynomite.json" with { type: "json" };
@@ -21,6 +21,8 @@ interface Panel {
   readonly title: string;
   readonly description?: string;
   readonly gridPos: { readonly h: number; readonly w: number; readonly x: number; readonly y: number };
+  /** Those of a collapsed row. */
+  readonly panels?: readonly Panel[];
   readonly targets?: readonly { readonly refId: string; readonly expr: string; readonly legendFormat: string }[];
 }
 interface Variable {
@@ -39,7 +41,8 @@ const dashboard = dashboardJson as unknown as {
   readonly panels: readonly Panel[];
   readonly templating: { readonly list: readonly Variable[] };
 };
-const panels = dashboard.panels.filter(({ type }) => type !== "row");
+const allPanels = dashboard.panels.flatMap((panel) => [panel, ...panel.panels ?? []]);
+const panels = allPanels.filter(({ type }) => type !== "row");
 const folder = new URL("../../conf/deploy/prometheus/", import.meta.url);
 const { groups } = parse(await Deno.readTextFile(new URL("alerts.yml", folder))) as {
   readonly groups: readonly { readonly name: string; readonly rules: readonly Rule[] }[];
@@ -57,10 +60,17 @@ const possible: Readonly<Record<string, readonly string[]>> = {
 
 /** The metrics of a node after a few requests. */
 async function liveFamilies(): Promise<Map<string, Family>> {
-  const seed = (rack: string, datacenter: string) => ({
+  const places = [["rack1", "localdc"], ["rack2", "localdc"], ["rack1", "otherdc"]] as const;
+  const dynSeeds = places.map(([rack, datacenter]) => ({
     ...{ host: "127.0.0.1", port: freePort(), rack, datacenter, tokens: [0] },
     name: rack,
-  });
+  }));
+  const [own, ...others] = dynSeeds.map(({ host, port, rack, datacenter, tokens }) => ({
+    ...{ ...DC_ONE, rack, datacenter, tokens, dynSeeds },
+    dynListen: { kind: "tcp", host, port } as const,
+  }));
+  await using peers = new AsyncDisposableStack();
+  for (const settings of others) peers.use(await startEmbeddedNode(settings));
   await using folder = new CertificateFolder();
   const { tlsCertFile, tlsKeyFile } = folder.write("node", await (await TestAuthority.create()).issue());
   await using node = await startEmbeddedNode({
@@ -68,10 +78,10 @@ async function liveFamilies(): Promise<Map<string, Family>> {
     listenTls: { kind: "tcp", host: "127.0.0.1", port: 0 },
     tlsCertFile,
     tlsKeyFile,
-    ...DC_ONE,
-    dynSeeds: [seed("rack2", "localdc"), seed("rack1", "otherdc")],
-    tokens: [0],
+    ...own,
   });
+  await untilReady([node]);
+  await until("the backlog is known", () => node.running.node.datacenters.figures[0]?.unsent !== undefined);
   using client = await RespClient.connect(node.port);
   for (const command of [["SET", "k", "v"], ["GET", "k"], ["LPUSH", "k", "v"]]) await client.call(...command);
   await client.call("DYNO_BACKUP", "STORED", Date.now());
@@ -87,8 +97,8 @@ function samplesOf(families: Map<string, Family>, name: string) {
   return family?.samples.filter((sample) => sample.name === name) ?? [];
 }
 
-function check({ selectors, groupings }: Expression, families: Map<string, Family>, about: string): void {
-  const known = new Set(SCRAPE_LABELS);
+function check({ selectors, groupings, addedLabels }: Expression, families: Map<string, Family>, about: string): void {
+  const known = new Set([...SCRAPE_LABELS, ...addedLabels]);
   for (const { name, matchers } of selectors) {
     const samples = samplesOf(families, name);
     assert(name === SCRAPE_METRIC || samples.length > 0, `${about}: unknown metric ${name}`);
@@ -140,16 +150,18 @@ Deno.test("check() finds unknown names", async () => {
 });
 
 Deno.test("the panels of the dashboard have unique ids and a description, and do not overlap", () => {
-  const ids = dashboard.panels.map(({ id }) => id);
+  const ids = allPanels.map(({ id }) => id);
   assertEquals(new Set(ids).size, ids.length);
   for (const { title, description = "" } of panels) assertMatch(description, /\.$|\?$/, title);
-  const taken = new Set<string>();
-  for (const { title, gridPos: { x, y, w, h } } of dashboard.panels) {
-    assert(x + w <= 24, title);
-    for (let row = y; row < y + h; row++) {
-      for (let column = x; column < x + w; column++) {
-        assert(!taken.has(`${row} ${column}`), `${title} overlaps`);
-        taken.add(`${row} ${column}`);
+  for (const group of [dashboard.panels, ...dashboard.panels.map(({ panels = [] }) => panels)]) {
+    const taken = new Set<string>();
+    for (const { title, gridPos: { x, y, w, h } } of group) {
+      assert(x + w <= 24, title);
+      for (let row = y; row < y + h; row++) {
+        for (let column = x; column < x + w; column++) {
+          assert(!taken.has(`${row} ${column}`), `${title} overlaps`);
+          taken.add(`${row} ${column}`);
+        }
       }
     }
   }

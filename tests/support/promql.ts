@@ -18,6 +18,8 @@ export interface Expression {
   readonly selectors: readonly Selector[];
   /** The labels in `by (...)`, `on (...)` and similar clauses. */
   readonly groupings: readonly string[];
+  /** The labels that `label_replace` creates. */
+  readonly addedLabels: readonly string[];
 }
 
 /** Throws if Prometheus would refuse the expression. Replaces the interval variables of Grafana. */
@@ -25,6 +27,7 @@ export function parsePromql(text: string): Expression {
   const source = text.replaceAll("$__rate_interval", "1m").replaceAll("$__range", "1h");
   const selectors: { name: string; matchers: Matcher[] }[] = [];
   const groupings: string[] = [];
+  const addedLabels: string[] = [];
   const cut = (node: { readonly from: number; readonly to: number }) => source.slice(node.from, node.to);
   parser.parse(source).iterate({
     enter: ({ node }) => {
@@ -42,7 +45,10 @@ export function parsePromql(text: string): Expression {
           })),
         });
       } else if (node.name === "GroupingLabels") groupings.push(...node.getChildren("LabelName").map(cut));
+      else if (node.name === "FunctionCall" && cut(node).startsWith("label_replace")) {
+        addedLabels.push(cut(node.getChild("FunctionCallBody")!.getChild("StringLiteral")!).slice(1, -1));
+      }
     },
   });
-  return { selectors, groupings };
+  return { selectors, groupings, addedLabels };
 }
