@@ -498,12 +498,12 @@ testWith(
   "/ui fits a phone, shows hundreds of nodes, and says what an older node doesn't support",
   async () => {
     await using server = new UiServer(fixture(racksOf("dc1:3x100"), { states: { "10.0.2.7": "DOWN" } }));
-    server.missing.add("/hotkeys");
+    server.missing.add("/hotkeys").add("/history");
     await using browser = await Browser.start();
     const { page } = await browser.open(server.address, { width: 390, height: 844, dark: true });
     await untilText(page, "#health-value", "299 of 300 up");
     assertEquals((await states(page)).length, 300);
-    await untilText(page, "#hot-problem", "Not supported");
+    for (const line of ["#hot-problem", "#history-problem"]) await untilText(page, line, "Not supported");
     assert(Number(await page.evaluate("document.documentElement.scrollWidth")) <= 390);
     await page.getByLabel("Filter by name, rack or state").fill("rack2 down");
     await page.getByLabel("Filter by name, rack or state").fill("10.0.2.7");

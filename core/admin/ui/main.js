@@ -224,7 +224,7 @@ const pollers = [
     if (error.problem === "token") connection.askToken(error);
     else connection.lost();
   }),
-  new Poller(api, "history", FAST_MS, showHistory, onError("history"), () => ({
+  new Poller(api, "history", FAST_MS, onBody("history", showHistory), onError("history"), () => ({
     after: String(history.latest?.time ?? 0),
   })),
   new Poller(api, "topology", FAST_MS, showTopology, onError("topology")),
