@@ -219,7 +219,11 @@ export interface AdminNode extends NodeView {
     change(name: GroupStatus["name"], isTogether: boolean): string | undefined;
   };
   readonly autoGrouping: { readonly status: AutomaticBody };
-  readonly homes: { readonly rules: readonly HomeRule[] };
+  readonly homes: {
+    readonly rules: readonly HomeRule[];
+    readonly freeze?: { readonly at: number } | undefined;
+    readonly needsAnswer?: boolean;
+  };
   readonly homeMoves: {
     change(change: HomeChange, client: string): Promise<HomeOutcome>;
     /** The datacenters that a move is waiting for, as far as this node knows. */

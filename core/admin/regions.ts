@@ -50,6 +50,8 @@ export function regionViewOf(node: AdminNode, shard?: number): RegionView {
       reports.get(from)?.every(([, { links }]) =>
         links.some(({ datacenter, silentMs }) => datacenter === to && silentMs >= SILENCE_MS)
       ) ?? false,
+    frozenAt: node.homes.freeze?.at,
+    isUnasked: node.homes.needsAnswer,
     awaitedBy: (rule) => homeMoves.awaitedBy(rule),
   };
 }

@@ -15,13 +15,17 @@ export interface RegionView {
   readonly levels: Levels;
   /** In Unix ms. */
   readonly now: number;
+  /** When the last round began, in Unix ms. */
+  readonly frozenAt?: number | undefined;
+  /** True if this node has started, and no other datacenter has answered it yet. */
+  readonly isUnasked?: boolean;
   /** True if the nodes of `from` report that they can't reach `to`. */
   isCut(from: string, to: string): boolean;
   awaitedBy(rule: HomeRule): readonly string[];
 }
 
 export interface RuleVerdict {
-  /** "isolated": the home reaches neither successor. "at-risk": the keys may not survive the next loss. */
+  /** "isolated": the home reaches none of the datacenters that it needs. "at-risk": the keys may not survive the next loss. */
   readonly state: Condition | "merged" | "moving" | "stuck" | "absent" | "isolated" | "at-risk";
   /** The kinds of request that fail for the clients of this node. */
   readonly fails: readonly ("reads" | "writes")[];
@@ -46,6 +50,11 @@ export function judgeRule(rule: HomeRule, view: RegionView): RuleVerdict {
     const remedy = `To give them another: ${homeCommand(rule.keys, successorOf(home, rule, view))}`;
     return { state: "absent", fails: needingHome(view), predicate: "isn't in the cluster", remedy };
   }
+  if (home === view.own && view.isUnasked && successorsOf(rule).length === 0) {
+    const predicate = "has started, and no other datacenter has confirmed that it is still the home";
+    const remedy = `If the others are lost: ${takeOverCommand(home, home)}`;
+    return { state: "isolated", fails: needingHome(view), predicate, remedy };
+  }
   if (condition === "up") return judgeSuccessors(home, rule, view);
   const canWrite = condition === "no-quorum" && view.levels.write === Consistency.One &&
     successorsOf(rule).length === 0;
@@ -65,7 +74,8 @@ function isUp(datacenter: string, { conditions }: RegionView): boolean {
 }
 
 function judgeMove(rule: HomeRule, view: RegionView): RuleVerdict {
-  const { keys, home, at } = rule;
+  const { keys, home, closure } = rule;
+  const at = closure === "frozen" ? view.frozenAt ?? rule.at : rule.at;
   const [ms, awaited] = [view.now - at, view.awaitedBy(rule)];
   const wait = awaited.length > 0 ? `waits for ${awaited.join(" and ")}` : undefined;
   if (ms < HOLD_MS) return { state: "moving", fails: [], ...wait && { predicate: wait } };
@@ -77,7 +87,7 @@ function judgeMove(rule: HomeRule, view: RegionView): RuleVerdict {
   if (hasMajority) return { ...stuck, remedy: "It ends by itself while two of the rule's three datacenters are up." };
   // A move to a datacenter that is lost can't finish.
   const target = isDatacenter(home) && !isUp(home, view) ? successorOf(home, rule, view) : home;
-  const command = `${homeCommand(keys, target)} --force`;
+  const command = `${homeCommand(keys, target)}${successorsOf(rule).length > 0 ? " --then none" : ""} --force`;
   return { ...stuck, remedy: `The move ends when all datacenters answer. To leave out those that don't: ${command}` };
 }
 
@@ -97,8 +107,8 @@ function judgeSuccessors(home: string, rule: HomeRule, view: RegionView): RuleVe
       fails: needingHome(view),
       predicate: `can't use either of its successors, ${lost.join(" and ")}`,
       remedy: `If they reach each other, they take over by themselves. If both are lost: ${
-        homeCommand(rule.keys, home)
-      } --force`,
+        takeOverCommand(home, home, rule)
+      }`,
     };
   }
   if (lost.length > 0) {
@@ -124,7 +134,7 @@ function remedyForHome(home: string, rule: HomeRule, view: RegionView): string {
     !staleOf(rule).includes(successor);
   if (failsOver) return `${start}If ${home} is lost, ${successor} takes over by itself within five seconds.`;
 
-  const command = takeOverCommand(home, successor);
+  const command = takeOverCommand(home, successor, rule);
   const missing = [...new Set([...successors, successor])].filter((name) => !isUp(name, view));
   if (missing.length === 0) return `${start}If ${home} is lost: ${command}`;
   const others = missing.join(" and ");

@@ -17,10 +17,11 @@ export function advisedSuccessor(lost: string, datacenters: readonly string[], r
 
 /** The datacenters that can't take over until they have returned and caught up. */
 export function staleOf(rule: HomeRule | undefined): readonly string[] {
-  return rule?.skipped.length ? rule.failover?.stale ?? [] : [];
+  return rule?.failover?.stale ?? [];
 }
 
-/** The command that forces all rules of a lost home to its successor, for a shell. */
-export function takeOverCommand(lost: string, successor: string): string {
-  return `dynomite home --from ${shellWord(lost)} ${shellWord(successor)} --force`;
+/** The command that forces all rules of a lost home to its successor, for a shell. `rule` is one of them. */
+export function takeOverCommand(lost: string, successor: string, rule?: HomeRule): string {
+  const then = successorsOf(rule).length > 0 ? " --then none" : "";
+  return `dynomite home --from ${shellWord(lost)} ${shellWord(successor)}${then} --force`;
 }

@@ -5,6 +5,7 @@
  */
 import { array, boolean, nullable, parse, string, tuple, union } from "valibot";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import { shellWord } from "../lib/shell_word.ts";
 import type { Definition } from "./cluster_state.ts";
 import { EVICTED } from "./eviction_marks.ts";
 
@@ -153,9 +154,6 @@ export function argumentOf(keys: HomeKeys): string {
   if (keys.type !== "prefix") return keys.type === "all" ? "--all" : `--db ${keys.database}`;
   // As an operand, it would be taken for a flag, or for a pattern.
   return (/^-|\*$/.test(keys.prefix) ? "--prefix=" : "") + shellWord(textOfPrefix(keys.prefix));
-}
-function shellWord(text: string): string {
-  return /^[\w:./@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
 interface PrefixRule {

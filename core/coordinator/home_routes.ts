@@ -3,6 +3,7 @@
  * like this node's own, but sends to the primaries there. So transactions, scripts and blocking commands need no special
  * treatment.
  */
+import { advisedSuccessor, takeOverCommand } from "../contracts/advised_successor.ts";
 import { awayKeysBy } from "../contracts/away_keys.ts";
 import { failsOver } from "../contracts/failover.ts";
 import { describeKeys, homeCommand, type HomeRule, type HomeTable, restricts, ruleNameOf } from "../contracts/homes.ts";
@@ -28,6 +29,8 @@ export interface HomeRouteParts {
   readonly protocol: Protocol;
   /** The datacenter whose logs this node uses. */
   datacenter(): string;
+  /** Those with replicas. */
+  datacenters(): readonly string[];
   /** "absent": the datacenter has no replicas. "down": this node reaches none of them. */
   stateOf(datacenter: string): "up" | "down" | "absent";
   /** True if this datacenter has evicted keys. */
@@ -185,7 +188,7 @@ export class HomeRoutes {
     }
     const state = route === undefined ? "up" : this.#parts.stateOf(route);
     // The request waits for the successor.
-    if (state === "up" || (state === "down" && failsOver(found!) && !isLocalRead)) return route;
+    if (state === "up" || (failsOver(found!) && state === "down" && !isLocalRead)) return route;
     return isLocalRead ? undefined : this.#unreachable(found!, state);
   }
   /** The route of the keys that a request names, whatever its client and the state of their home. */
@@ -253,21 +256,22 @@ export class HomeRoutes {
     const text = `The home of ${describeKeys(rule.keys)} is changing; the request was not executed${remedy}`;
     return new Failure(FailureKind.State, "Dynomite", text, MOVING_ACTION);
   }
-  #unreachable({ keys, home }: HomeRule, state: "down" | "absent"): Failure {
-    const [problem, condition, flag] = state === "down"
-      ? ["is unreachable", `If ${home} is lost`, " --force"]
-      : ["isn't in the cluster", "To give them another", ""];
-    const text = `Datacenter ${home}, the home of ${describeKeys(keys)}, ${problem}; the request was not executed. ` +
-      `${condition}: ${homeCommand(keys, this.#parts.datacenter())}${flag}`;
+  #unreachable(rule: HomeRule, state: "down" | "absent"): Failure {
+    const [keys, home] = [rule.keys, rule.home!];
+    const successor = advisedSuccessor(home, this.#parts.datacenters(), rule) ?? this.#parts.datacenter();
+    const [problem, remedy] = state === "down"
+      ? ["is unreachable", `If ${home} is lost: ${takeOverCommand(home, successor, rule)}`]
+      : ["isn't in the cluster", `To give them another: ${homeCommand(keys, successor)}`];
+    const text = `Datacenter ${home}, the home of ${
+      describeKeys(keys)
+    }, ${problem}; the request was not executed. ${remedy}`;
     return new Failure(FailureKind.State, "Dynomite", text);
   }
 }
 
 function unasked({ keys, home }: HomeRule): Failure {
   const text = `Datacenter ${home} has started, and no other one has confirmed that it is still the home of ` +
-    `${
-      describeKeys(keys)
-    }; the request was not executed. If the others are lost: dynomite home --from ${home} ${home} --force`;
+    `${describeKeys(keys)}; the request was not executed. If the others are lost: ${takeOverCommand(home!, home!)}`;
   return new Failure(FailureKind.State, "Dynomite", text);
 }
 

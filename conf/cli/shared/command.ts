@@ -75,7 +75,7 @@ export const commands = [
   },
   {
     name: "home",
-    usage: "PREFIX|--db=N|--all DATACENTER|--undo [host:port] [--force]",
+    usage: "PREFIX|--db=N|--all DATACENTER|--undo [host:port] [--then=A,B] [--force]",
     doc: "run all requests for some keys in one datacenter, which makes their locks and queues exact everywhere",
   },
   {

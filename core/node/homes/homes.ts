@@ -209,6 +209,7 @@ export class Homes {
     const routes = coordinator.homes = !table.hasHomes ? undefined : new HomeRoutes(table, {
       protocol,
       datacenter: () => logs.routing.datacenter,
+      datacenters: () => [...new Set(logs.routing.topology.voters.map(({ datacenter }) => datacenter))],
       stateOf: (datacenter) => logs.stateOf(datacenter),
       hasEvicted: () => this.#node.settings.state!.hasEvicted(logs.routing.datacenter),
       levelOf: (request, session) => this.#planner.levelOf(request, session),

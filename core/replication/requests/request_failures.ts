@@ -1,5 +1,6 @@
 /** The errors that clients receive when a request to a replication log fails. */
-import { describeKeys, homeCommand, type HomeRule } from "../../contracts/homes.ts";
+import { takeOverCommand } from "../../contracts/advised_successor.ts";
+import { describeKeys, type HomeRule } from "../../contracts/homes.ts";
 import { Consistency, majority } from "../../pipeline/consistency.ts";
 import { type ClientCommand, CommandKind, NO_CLIENT } from "../../effects/effect.ts";
 import { Failure, FailureKind } from "../../pipeline/reply.ts";
@@ -52,11 +53,12 @@ export function notAtHome(wasSent: boolean): Failure {
     : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed`, AWAY_ACTION);
 }
 /** The error for a request at a home that reaches neither successor. `wasSent` is as for `locked`. */
-export function isolated({ keys, home, failover }: HomeRule, wasSent: boolean): Failure {
+export function isolated(rule: HomeRule, wasSent: boolean): Failure {
+  const { keys, home, failover } = rule;
   const text = `Datacenter ${home}, the home of ${describeKeys(keys)}, reaches neither ${
     failover!.successors.join(" nor ")
   }`;
-  const remedy = `If both are lost: ${homeCommand(keys, home)} --then none --force`;
+  const remedy = `If both are lost: ${takeOverCommand(home!, home!, rule)}`;
   return wasSent
     ? new Failure(FailureKind.Timeout, "Dynomite", text + UNKNOWN)
     : new Failure(FailureKind.State, "Dynomite", `${text}; the request was not executed. ${remedy}`);
@@ -119,7 +121,7 @@ export function atHome(
   { mayHaveRun }: Refusal,
 ): Failure {
   const outcome = text.endsWith(UNKNOWN) || mayHaveRun ? "" : "; the request was not executed";
-  const remedy = `If ${home} is lost, move its keys with dynomite home PREFIX DATACENTER --force`;
+  const remedy = `If ${home} is lost, dynomite status names the command that moves its keys with --force`;
   return new Failure(
     kind,
     source,

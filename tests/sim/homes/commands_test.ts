@@ -1,6 +1,8 @@
 /** `dynomite home`, and what the other commands say about homes. */
 import { assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import { paste } from "./operator.ts";
+import { homeCommand } from "../../../core/contracts/homes.ts";
+import { decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import { call, testInRegions } from "./regions.ts";
 
 const small = { nodes: { eu: 1, us: 1 }, flags: { copies: "1" } };
@@ -33,22 +35,30 @@ testInRegions("dynomite home sets, moves, lists and removes rules", small, async
   assertEquals([rule.prefix, rule.home, rule.moving, others], ["bull:", "us", false, []]);
 });
 
-testInRegions("the command in an error works for any prefix, and says what is missing", small, async (world) => {
-  const us = world.in("us")[0]!;
-  const prefixes = { "größe:": "größe:", "a  b": "'a  b'", "it's \"$": `'it'\\''s "$'`, "-x": "-x", "y*": "'y*'" };
-  for (const word of Object.values(prefixes)) await paste(us, `dynomite home --prefix=${word} eu`);
-  world.cut("eu");
-  await world.sleep(10_000);
-  assertMatch(await paste(us, "dynomite home größe: us"), /^error: eu can't be reached.*nothing was changed/);
-  for (const prefix of Object.keys(prefixes)) {
-    const error = Object.values(JSON.parse(await call(us, ["INCR", `${prefix}1`]))).join();
-    const output = await paste(us, error);
-    assertStringIncludes(output, `${JSON.stringify(prefix)} from eu to us, without eu\n`);
-    assertMatch(output, /may be missing: .* that eu hadn't sent yet \(last contact \d+ s ago\)\n.*merged$/);
-    assertEquals(await call(us, ["INCR", `${prefix}1`]), "1");
-  }
-  assertMatch(await paste(us, "dynomite home --all us --force"), /may be missing/);
-});
+testInRegions(
+  "the command in an error moves all rules of a lost home, and says what is missing",
+  small,
+  async (world) => {
+    const us = world.in("us")[0]!;
+    const prefixes = ["größe:", "a  b", "it's \"$", "-x", "y*"];
+    for (const prefix of prefixes) {
+      await paste(
+        us,
+        homeCommand({ type: "prefix", prefix: decodeLatin1(encode(prefix)) }, "eu"),
+      );
+    }
+    world.cut("eu");
+    await world.sleep(10_000);
+    assertMatch(await paste(us, "dynomite home größe: us"), /^error: eu can't be reached.*nothing was changed/);
+    const output = await paste(us, Object.values(JSON.parse(await call(us, "INCR -x1"))).join());
+    assertMatch(output, /may be missing: .* that eu hadn't sent yet \(last contact \d+ s ago\)\n.*merged/);
+    for (const prefix of prefixes) {
+      assertStringIncludes(output, `${JSON.stringify(prefix)} from eu to us, without eu\n`);
+      assertEquals(await call(us, ["INCR", `${prefix}1`]), "1");
+    }
+    assertMatch(await paste(us, "dynomite home --all us --force"), /may be missing/);
+  },
+);
 
 testInRegions("a forced move with the former home misses nothing", {
   ...small,

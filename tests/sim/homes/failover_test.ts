@@ -45,7 +45,7 @@ testInRegions("a home that is cut off stops, and its unacknowledged writes leave
   for (const reply of await lost) assertMatch(reply, /reaches neither us nor ap/);
   assertMatch(
     await call(eu, "GET lock"),
-    /was not executed. If both are lost: dynomite home --all eu --then none --force/,
+    /was not executed. If both are lost: dynomite home --from eu eu --then none --force/,
   );
   assertEquals(
     await paste(ap, "dynomite home --list"),

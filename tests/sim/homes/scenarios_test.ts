@@ -172,7 +172,10 @@ testInRegions("an unreachable home fails quickly, until a move is forced", {}, a
   assertMatch(lost, /In datacenter eu, the home of the key: .*may have been done.*--force/);
   assertLess(roundTrips * ROUND_TRIP_MS, 4000);
   const [refused, quick] = await world.timed(() => call(us, "INCR n"));
-  assertMatch(refused, /eu, the home of .*is unreachable; the request was not executed.*dynomite home n us --force/);
+  assertMatch(
+    refused,
+    /eu, the home of .*is unreachable; the request was not executed.*dynomite home --from eu us --force/,
+  );
   assertLess(quick, 0.2);
   assertEquals([await call(us, "INCR other"), await call(us, ONE, "GET n")], ["1", "1"]);
   assertEquals(await callAll(eu, "INCR n", "INCR n", "INCR other"), ["2", "3", "1"]);

@@ -50,20 +50,35 @@ Deno.test("judgeRule() advises no force while two of a rule's three datacenters 
     [rule, regionView("ap", { eu: lost }), "unreachable reads writes", takesOver("us")],
     [rule, regionView("ap", { eu: "no-quorum" }), "no-quorum reads writes", takesOver("us")],
     [stale("us"), regionView("ap", { eu: lost }), "unreachable reads writes", takesOver("ap")],
-    [stale("us", "ap"), regionView("ap", { eu: lost }), "unreachable reads writes", /--from eu us --force$/],
+    [
+      stale("us", "ap"),
+      regionView("ap", { eu: lost }),
+      "unreachable reads writes",
+      /--from eu us --then none --force$/,
+    ],
     [
       rule,
       regionView("us", { eu: lost, ap: lost }),
       "unreachable reads writes",
-      /eu and ap are lost: .* eu us --force$/,
+      /eu and ap are lost: .* eu us --then none --force$/,
     ],
-    [rule, regionView("ap", { eu: lost, us: lost }), "unreachable reads writes", /ap is cut off.* eu us --force$/],
+    [
+      rule,
+      regionView("ap", { eu: lost, us: lost }),
+      "unreachable reads writes",
+      /ap is cut off.* eu us --then none --force$/,
+    ],
     [rule, regionView("eu", { ap: lost }), "at-risk", /^Bring ap back.* if eu or us is lost\.$/],
     [rule, regionView("us", { ap: "no-quorum" }), "at-risk", /^Bring ap back/],
     [rule, regionView("us", { ap: lost }, cuts("eu ap")), "at-risk", /^Bring ap back/],
     [rule, regionView("us", { ap: lost }, cuts("us ap")), "up"],
     [stale("us"), regionView("eu"), "at-risk", /catches up by itself/],
-    [rule, regionView("eu", { us: lost, ap: lost }), "isolated reads writes", /dynomite home --all eu --force$/],
+    [
+      rule,
+      regionView("eu", { us: lost, ap: lost }),
+      "isolated reads writes",
+      /dynomite home --from eu eu --then none --force$/,
+    ],
     [rule, regionView("af", { af: "up" }, cuts("eu us", "eu ap")), "isolated reads writes", /by themselves/],
   ]);
 });
@@ -129,4 +144,12 @@ Deno.test("conditionOfShards() believes a primary that is up, and otherwise coun
     const shards = [healthy, { replicaSet: 0, primary, isDegraded, replicas }];
     assertEquals(conditionOfShards(shards, (node) => [3, ...up].includes(node)), expected, `row ${i}`);
   }
+});
+
+Deno.test("judgeRule() says that a home waits for an answer after its start", () => {
+  const [rule, isUnasked] = [homeRule("all", "eu"), true];
+  check([
+    [rule, regionView("eu", {}, { isUnasked }), "isolated reads writes", /: dynomite home --from eu eu --force$/],
+    [rule, regionView("us", {}, { isUnasked }), "up"],
+  ]);
 });

@@ -12,7 +12,7 @@ Deno.test("advisedSuccessor() prefers the rule's successors, and ignores the ord
     [["eu", "us", "ap"], homeRule("all", "eu", { successors }), "us"],
     [["eu", "ap", "af"], homeRule("all", "eu", { successors }), "ap"],
     [["eu", "us", "ap"], homeRule("all", "eu", { successors, stale: ["us"] }), "ap"],
-    [["eu", "us", "ap"], homeRule("all", "eu", { successors, stale: ["us"], skipped: [] }), "us"],
+    [["eu", "us", "ap"], homeRule("all", "eu", { successors, stale: ["us"], skipped: [] }), "ap"],
     [["eu", "us", "ap", "af"], homeRule("all", "eu", { successors, stale: successors }), "us"],
   ] as const;
   for (const [i, [datacenters, rule, expected]] of rows.entries()) {
