@@ -24,6 +24,7 @@ import type { AutomaticBody, ClusterEvent, GroupStatus } from "../reports/admin_
 import type { AutomaticGroup } from "../contracts/automatic_groups.ts";
 import type { Advice, KeyGroups } from "../contracts/key_groups.ts";
 import type { HomeChange, HomeKeys, HomeOutcome, HomeRule } from "../contracts/homes.ts";
+import type { DrainProgress, DrainRequest } from "../contracts/resting.ts";
 import type { Stats } from "../stats/stats.ts";
 import type { QueueGauges, UpstreamStats } from "../stats/upstream_stats.ts";
 import type { ClockStatus } from "../reports/clocks.ts";
@@ -238,6 +239,8 @@ export interface AdminNode extends NodeView {
     isMemoryFull(): boolean;
     /** Returns why load balancers should bypass the node; undefined if they shouldn't (node/service_level.ts). */
     whyBypassed(): string | undefined;
+    /** Returns why this datacenter is more than `maxMs` behind the others; undefined if it isn't. */
+    whyLagging(maxMs: number): string | undefined;
     whyNotSafeToStop(): string | undefined;
     /** The latest report of a peer or of this node, by the `host:port` of its peer port. */
     reportOf(address: string): NodeReport | undefined;
@@ -256,6 +259,9 @@ export interface AdminNode extends NodeView {
     /** The conflicts at this node's primaries. */
     readonly settling: Settling | undefined;
   };
+  /** The datacenters that have been drained. */
+  readonly resting: { readonly all: readonly string[]; has(datacenter: string): boolean };
+  readonly drains: { advance(request: DrainRequest, client: string): Promise<DrainProgress> };
   /** Describes the problem if peers can't connect to this node. */
   readonly reachability: { readonly problem: string | undefined };
   readonly logs: {

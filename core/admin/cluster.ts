@@ -4,7 +4,12 @@ import { describeTwoRacks } from "../pipeline/consistency.ts";
 import { FailureKind } from "../pipeline/reply.ts";
 import type { AutomaticBody, NodeReplicas, Notice, RegionLink, TopologyBody } from "../reports/admin_bodies.ts";
 import type { ClientAddress } from "../pipeline/slots.ts";
-import { type DatacenterFigures, type DatacenterStatus, describeFigures } from "../reports/datacenter_status.ts";
+import {
+  type DatacenterFigures,
+  type DatacenterStatus,
+  describeFigures,
+  describeResting,
+} from "../reports/datacenter_status.ts";
 import { describeGroupStatus } from "../reports/grouping_report.ts";
 import { type Fault, faultRemedies } from "../reports/health.ts";
 import { Kinds, type NodeState } from "../contracts/node_state.ts";
@@ -105,6 +110,7 @@ export function ringOf(node: AdminNode, joinNotices: readonly Notice[] = []): Ri
       ...noticesOfUpgrade(node.logs.version.status),
       ...noticesOfEviction(node),
       ...noticesOfRacks(node),
+      ...node.resting.all.map(noticeOfRest),
     ],
     reportOf: (one) => node.insight.reportOf(addressOf(one)),
     get clientProblems() {
@@ -235,7 +241,7 @@ export function describeTopology(view: RingView, hash: string, hashTag: string |
 /** For each node: false if it may be missing writes that no primary of its datacenter knows of. */
 function findCurrent({ topology, datacenters = [], stateOf, hasAllKeysAt }: RingView): boolean[] {
   const behind = datacenters.flatMap(({ name, state }) =>
-    state === "recovering" ? [name, topology.local.datacenter] : state === "unreachable" ? name : []
+    state === "recovering" ? [name, topology.local.datacenter] : state === "behind" ? [] : name
   );
   return topology.nodes.map((node) =>
     ["NORMAL", "JOINING", "LEAVING"].includes(stateOf(node)) && hasAllKeysAt?.(node) !== false &&
@@ -357,7 +363,7 @@ const GROUPS_SHOWN = 4;
 
 export function findNotices({ topology, datacenters = [], figures = [], stateOf, problemOf }: RingView): Notice[] {
   const links = datacenters.filter(({ state }) => state !== "behind").map((status) => ({
-    about: "datacenter",
+    about: status.state === "resting" ? "members" : "datacenter",
     name: status.name,
     state: status.state,
     problem: status.state === "unreachable",
@@ -388,6 +394,10 @@ function remedyForLink(own: string, { name, isPartial }: DatacenterStatus): stri
   const check = `Check the network between ${own} and ${name}.`;
   if (isPartial) return check;
   return `${check} If ${name} is lost: dynomite ring plan remove --datacenter ${name} --apply --lose-keys`;
+}
+
+function noticeOfRest(name: string): Notice {
+  return { about: "members", name, state: "drained", problem: false, text: describeResting(name) };
 }
 
 function noticesOfFormation(reason: string | undefined): Notice[] {

@@ -1,6 +1,7 @@
 /** The table of paths of the stats port. `/help`, the 404 response and the table in docs/reference/http.md are generated from it. */
 import type { RingNode } from "./admin_node.ts";
 import { describeCluster, dynoTokenMap, ringOf, showSeeds } from "./cluster.ts";
+import { advanceDrain, DRAIN_STEP_MS, showReadiness } from "./drain.ts";
 import { showHotKeys, showSlowLog, showStatus, topologyOf } from "./insight.ts";
 import { metricsResponse } from "./metrics.ts";
 import { changeGroup, showGroups } from "./key_groups.ts";
@@ -72,8 +73,9 @@ export const routes: readonly Route[] = [
   {
     path: "/readyz",
     access: "anyone",
-    doc: "Readiness: `OK` if the node should get clients; otherwise 503 and the reason.",
-    handle: ({ node }) => okUnless(node.insight.whyBypassed(), 503),
+    doc: "Readiness: `OK` if the node should get clients; otherwise 503 and the reason. With `?max_lag=5s`, it also " +
+      "fails while this datacenter is further behind the others.",
+    handle: showReadiness,
   },
   {
     path: "/safe_to_stop",
@@ -191,6 +193,14 @@ export const routes: readonly Route[] = [
       "rule, and waits for the move. `?from=NAME` chooses all rules of a datacenter, `&then=A,B` or `&then=none` " +
       "sets the successors, and `&force` leaves out unreachable datacenters.",
     handle: changeHome,
+  },
+  {
+    path: "/drain/<start|undo>",
+    changes: true,
+    answerMs: DRAIN_STEP_MS,
+    doc: "Takes the next step of `dynomite drain` for `?datacenter=NAME`, with `&to=NAME` and `&force` as its flags. " +
+      "Repeat it until `done` is true.",
+    handle: advanceDrain,
   },
   {
     path: "/owner",

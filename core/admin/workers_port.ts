@@ -54,7 +54,7 @@ export interface WorkersPortParts {
 const ANSWER_MS = 5_000;
 /** Changes that one worker carries out for the machine. */
 const forOneWorker =
-  /^\/(verify|bigkeys|keep_together|homes|reload|setloglevel|loglevel|rotate|config|upgrade|ring\/(remove|replace))/;
+  /^\/(verify|bigkeys|keep_together|homes|drain|reload|setloglevel|loglevel|rotate|config|upgrade|ring\/(remove|replace))/;
 
 const checks = ["/readyz", "/safe_to_stop"];
 

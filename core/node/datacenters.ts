@@ -25,12 +25,13 @@ import {
 } from "../reports/datacenter_status.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { Logger } from "../system/logger.ts";
+import type { IncomingLag } from "./drain/lag.ts";
 import type { RemoteOutages } from "./remote_outages.ts";
 import { addressOf } from "../system/transport.ts";
 
 /** A datacenter that has been silent for this long is probed, at this same interval. */
 const PROBE_MS = 1_000;
-/** The interval between reports to the peers during an outage and the recovery. */
+/** The interval between reports to the peers during an outage and the recovery, and while writes lag. */
 const REPORT_MS = 1_000;
 /** An outage is logged after this time, when the peers have reported their view, and still within 5 s. */
 const LOG_AFTER_MS = SILENCE_MS + REPORT_MS;
@@ -70,6 +71,7 @@ export interface WatchingNode<N extends RingNode = RingNode> {
   readonly ring: {
     readonly latest: { readonly nodes: readonly N[]; readonly local: N; servedBy(datacenter: string): string };
   };
+  readonly resting: { has(datacenter: string): boolean };
   readonly autoRepair: { readonly isPendingForConflicts: boolean };
   readonly peers: { find(address: string): WatchedPeer | undefined };
   readonly logs: {
@@ -116,6 +118,7 @@ export class DatacenterWatches<N extends RingNode> {
   #resumedAt = -Infinity;
   #toldAt = -Infinity;
   #tellsUntil = -Infinity;
+  #lagCheckedAt = -Infinity;
   /** When this node's primaries last had a conflict to settle, and whether they were behind with that. */
   #settlingAt = -Infinity;
   #hadTrouble = false;
@@ -147,7 +150,11 @@ export class DatacenterWatches<N extends RingNode> {
     this.#cutOff = new Set(cutOff.map(addressOf));
     const { settling } = this;
     const hasTrouble = settling !== undefined && findTrouble(settling) !== undefined;
-    if (hasTrouble || this.#watches.values().some(({ phase }) => phase !== "reached")) {
+    // The other datacenters learn their lag from these reports.
+    const checksLag = this.#watches.size > 0 && now - this.#lagCheckedAt >= REPORT_MS;
+    if (checksLag) this.#lagCheckedAt = now;
+    const hasLag = checksLag && Object.values(this.unsent ?? {}).some(({ ms }) => ms > EQUAL_MS);
+    if (hasTrouble || hasLag || this.#watches.values().some(({ phase }) => phase !== "reached")) {
       this.#tellsUntil = now + EQUAL_AFTER_MS;
     }
     const isDue = now < this.#tellsUntil && now - this.#toldAt >= REPORT_MS;
@@ -260,6 +267,16 @@ export class DatacenterWatches<N extends RingNode> {
     const { datacenter } = this.#node.ring.latest.local;
     return sumOfUnsent([...this.#unsentBetween(datacenter, name), ...this.#unsentBetween(name, datacenter)]).ms;
   }
+  /** How far this datacenter is behind each other one. */
+  get incoming(): readonly IncomingLag[] {
+    const { clock, resting, ring: { latest: { local } } } = this.#node;
+    return [...this.#watches].map(([name, { phase, heardAt }]) => ({
+      name,
+      isCut: phase === "cut",
+      isResting: resting.has(name),
+      ms: phase === "cut" ? clock.now() - heardAt : sumOfUnsent(this.#unsentBetween(name, local.datacenter)).ms,
+    }));
+  }
   /** For `INFO` and `stats`: the fields of each other datacenter. */
   get fields(): readonly (readonly [datacenter: string, fields: ReturnType<typeof fieldsOfFigures>])[] {
     return [...this.#watches].map(([name, watch]) => [
@@ -267,9 +284,10 @@ export class DatacenterWatches<N extends RingNode> {
       fieldsOfFigures(this.#figuresOf(name), this.#statusOf(name, watch)),
     ]);
   }
-  /** True if the link to a datacenter explains why its nodes seem to be down. */
+  /** True if the link to a datacenter, or its rest, explains why its nodes seem to be down. */
   isLinkDown(datacenter: string): boolean {
     const watch = this.#watches.get(datacenter);
+    if (watch !== undefined && this.#node.resting.has(datacenter)) return true;
     return watch?.phase === "cut" ||
       (watch?.phase === "recovering" && this.#node.clock.now() - watch.backAt < RECONNECT_MS);
   }
@@ -286,7 +304,8 @@ export class DatacenterWatches<N extends RingNode> {
     const { here, there } = this.#linksWith(name, watch);
     const { settling } = this.#figuresOf(name);
     const outageMs = watch.phase === "recovering" ? watch.backAt - watch.cutAt : undefined;
-    return datacenterStatus({ name, here, there, outageMs, lagMs: this.#lagMsWith(name), settling });
+    const isResting = this.#node.resting.has(name);
+    return datacenterStatus({ name, here, there, outageMs, lagMs: this.#lagMsWith(name), settling, isResting });
   }
   #linksWith(name: string, watch: Watch) {
     const { nodes, local } = this.#node.ring.latest;
@@ -313,7 +332,8 @@ export class DatacenterWatches<N extends RingNode> {
     const next = exceedsLog ? "exceeded log" : wasFull ? "full" : "outage";
     if (watch.logged === next) return;
     watch.logged = next;
-    this.#node.logger.warn("{status}", fieldsOf(this.#statusOf(name, watch)!));
+    const status = this.#statusOf(name, watch)!;
+    this.#node.logger[status.state === "resting" ? "notice" : "warn"]("{status}", fieldsOf(status));
   }
   #logRecovery(name: string, watch: Watch, now: number): void {
     const { here, there } = this.#linksWith(name, watch);

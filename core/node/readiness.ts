@@ -3,13 +3,16 @@
  * restart that waits for either check never stops the last complete replica of a key. `awaitOtherReplica` handles a
  * shutdown that happens regardless. service_level.ts excuses the problems that all nodes have.
  */
+import { amount } from "../lib/amounts.ts";
 import { Consistency, majority } from "../pipeline/consistency.ts";
 import type { DataStore } from "../contracts/datastore.ts";
+import type { HomeRule } from "../contracts/homes.ts";
 import type { NodeState } from "../contracts/node_state.ts";
 import type { ClientProblem, NodeView } from "../frontend/node_view.ts";
 import { describeOutage } from "../contracts/outage.ts";
 import type { Replica } from "../contracts/replica.ts";
 import type { Replication } from "../replication/replication.ts";
+import type { DatacenterFigures } from "../reports/datacenter_status.ts";
 import type { Topology } from "../ring/topology.ts";
 import { sleep } from "../system/clock.ts";
 
@@ -20,9 +23,14 @@ export interface ReadinessNode extends Pick<NodeView, "ring" | "levels" | "clock
   readonly insight: { findClientProblems(): readonly ClientProblem[] };
   readonly coordinator: { readonly cluster: { readonly topology: Topology; readonly replicas: readonly Replica[] } };
   readonly logs: Pick<Replication, "hasLogs" | "formation" | "ring" | "members" | "status" | "resyncThrottle">;
+  readonly homes: { readonly rules: readonly HomeRule[] };
+  readonly datacenters: { readonly figures: readonly DatacenterFigures[] };
+  readonly resting: { has(datacenter: string): boolean; isReachable(datacenter: string): boolean };
 }
 
 const CHECK_MS = 20;
+/** A datacenter with clients always has writes in flight. A clean stop sends a backlog below both limits at once. */
+const IN_FLIGHT = { ms: 1_000, bytes: 2 ** 17 };
 
 /** Why the node isn't ready; undefined if its replicas are complete and it serves all kinds of request for all keys. */
 export function whyNotReady(node: ReadinessNode): string | undefined {
@@ -55,15 +63,18 @@ export function whyNotReady(node: ReadinessNode): string | undefined {
 
 /** Why the node shouldn't be stopped now; undefined if the others can serve all its keys at its consistency levels. */
 export function whyNotSafeToStop(node: ReadinessNode): string | undefined {
-  const { logs, dataStore, coordinator: { cluster: { topology } } } = node;
-  const hasRemoteOnly = topology.localRacks.every(({ nodes }) => nodes.every((other) => other === topology.local));
+  const { logs, dataStore, homes, resting, coordinator: { cluster: { topology } } } = node;
+  const { datacenter } = topology.local;
+  const isOnlyNode = topology.localRacks.every(({ nodes }) => nodes.every((other) => other === topology.local));
+  const isDrained = resting.has(datacenter) && !homes.rules.some(({ home }) => home === datacenter);
+  // Without this node, its datacenter has no clients either.
+  const mayEndDatacenter = isOnlyNode || isDrained;
   for (
     const { complete, voters, healthy, total, isCompleteElsewhere } of logs.hasLogs
       ? logs.status.copies
       : copiesWithoutLogs(node)
   ) {
-    // Without this node, its datacenter has no clients either.
-    if (hasRemoteOnly && isCompleteElsewhere) continue;
+    if (mayEndDatacenter && isCompleteElsewhere) continue;
     if (complete === 0) {
       const result = dataStore.isVolatile && !isCompleteElsewhere ? "lost" : "unavailable";
       return `no other node of this datacenter is up with a complete replica of some keys, so they would be ${result}`;
@@ -77,10 +88,23 @@ export function whyNotSafeToStop(node: ReadinessNode): string | undefined {
       } of ${total} replicas, and only ${healthy} would be healthy and connected`;
     }
   }
+  if (logs.hasLogs && mayEndDatacenter) return describeUnsent(node, isOnlyNode);
   const isLeaderless = !logs.hasLogs && topology.local.tokens.length > 0;
   return isLeaderless && dataStore.isVolatile && dataStore.keyCount?.() !== 0
     ? "its keys are in memory, and without a replication log nothing copies them back after a restart"
     : undefined;
+}
+/** Describes a reachable datacenter that lacks writes of this one. */
+function describeUnsent({ datacenters, resting, logs }: ReadinessNode, isOnlyNode: boolean): string | undefined {
+  for (const { name, unsent } of datacenters.figures.filter(({ name }) => resting.isReachable(name))) {
+    const { writes = 0, ms = 0, bytes = 0, streams = 0 } = unsent ?? {};
+    if (ms >= IN_FLIGHT.ms || bytes >= IN_FLIGHT.bytes) {
+      return `${name} still lacks ${amount(writes, "write")} of this datacenter`;
+    }
+    // A drained datacenter loses its primaries while its nodes stop.
+    if (isOnlyNode && streams < logs.status.logCount) return `${name} hasn't confirmed yet which writes it has`;
+  }
+  return undefined;
 }
 /** Without a replication log, a replica that is up counts as complete. */
 function copiesWithoutLogs({ coordinator: { cluster: { topology, replicas } } }: ReadinessNode) {

@@ -53,6 +53,7 @@ export interface ReplicationOwner {
   readonly autoGrouping: { readonly sampler: KeySampler | undefined };
   readonly contention: UseWatcher;
   readonly gate: RequestGate;
+  readonly resting: { readonly all: readonly string[] };
   readonly ring: { reroute(): void };
   readonly ports: { readonly coalescer: { restart(): void } | undefined };
   readonly states: { set(state: "LEAVING"): unknown };
@@ -66,7 +67,7 @@ export interface ReplicationOwner {
   readonly repairs: { readonly held: { readonly areRepaired: boolean } };
   readonly clients: Pick<Clients, "list">;
   readonly logs: Pick<Replication, "hasLogs" | "version">;
-  readonly settings: { readonly state: StateReceiver & EvictionMarks | undefined };
+  readonly settings: { readonly state: StateReceiver & EvictionMarks & { readonly isComplete: boolean } | undefined };
 }
 
 export function createReplication(
@@ -157,6 +158,7 @@ export function createReplication(
     missedWrites: () => owner.metrics.stats.missed_writes,
     repair: (rule) => owner.verifier.repair(rule),
     areRepaired: () => owner.repairs.held.areRepaired,
+    restingDatacenters: () => owner.settings.state?.isComplete ? owner.resting.all : undefined,
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
     pendingRepair: () => owner.autoRepair.pendingCause,
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),

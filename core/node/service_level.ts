@@ -13,6 +13,7 @@
  */
 import { Kinds } from "../contracts/node_state.ts";
 import type { ClientProblem } from "../frontend/node_view.ts";
+import { describeResting } from "../reports/datacenter_status.ts";
 import type { NodeReport } from "../reports/node_report.ts";
 import type { TopologyNode } from "../ring/topology.ts";
 import { addressOf } from "../system/transport.ts";
@@ -44,6 +45,8 @@ export class ServiceLevel {
 
   /** Why load balancers should bypass this node; undefined if they shouldn't. */
   whyBypassed(): string | undefined {
+    const { resting, coordinator: { cluster: { topology: { local: { datacenter } } } } } = this.#node;
+    if (resting.has(datacenter)) return describeResting(datacenter);
     const reason = whyNotReady(this.#node);
     if (this.#isLeaderless) return reason;
     const level = this.#measure(reason);

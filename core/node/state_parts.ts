@@ -1,5 +1,6 @@
 /** Connects the cluster's state (settings/cluster_state.ts) to the parts of a node. */
 import { Feature } from "../contracts/cluster_version.ts";
+import type { Activity } from "../contracts/resting.ts";
 import type { NodeView } from "../frontend/node_view.ts";
 import { decodeLatin1, encodeLatin1 } from "../lib/bytes.ts";
 import type { Peers } from "../net/peers.ts";
@@ -24,6 +25,7 @@ interface StateOwner extends NodeView {
   readonly partitioner: Partitioner;
   readonly homes: NodeView["homes"] & { use: StateParts["useHomes"] };
   readonly homeMoves: { readonly isChanging: boolean; answer: StateParts["answerHome"] };
+  readonly resting: { readonly activity: Activity };
   readonly ring: NodeView["ring"] & { readonly latest: Topology };
 }
 
@@ -69,6 +71,7 @@ export function statePartsOf(node: StateOwner): SettingsParts["state"] {
     setPreamble: (text) => node.logs.setPreamble(text),
     answerHome: (call) => node.homeMoves.answer(call),
     isChangingHome: () => node.homeMoves.isChanging,
+    activity: () => node.resting.activity,
     createKeeper: (host) => protocol.keepDefinitions?.(host),
   };
 }

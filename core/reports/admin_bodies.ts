@@ -279,6 +279,15 @@ export const homeChangeBody = looseObject({
   lines: array(string()),
 });
 
+/** The body of `/drain/<start|undo>`. */
+export const drainBody = looseObject({
+  /** False if the request is to be repeated. */
+  done: boolean(),
+  /** What has happened, and what the next step waits for, for an operator. */
+  lines: array(string()),
+  waiting: nullable(string()),
+});
+
 /** The body of `/ring`. */
 export const ringBody = looseObject({
   /** The `host:port` of the node that responded. */
@@ -401,6 +410,7 @@ export type HomeChangeBody = InferOutput<typeof homeChangeBody>;
 export type GroupStatus = { name: string | number; state: "gathering" | "together" | "spreading" };
 export type CapacityBody = InferOutput<typeof capacityBody>;
 export type ClusterEvent = { time: number; type: string; node: string; text: string };
+export type DrainBody = InferOutput<typeof drainBody>;
 export type RingBody = InferOutput<typeof ringBody>;
 export type TopologyBody = InferOutput<typeof topologyBody>;
 export type Owner = InferOutput<typeof owner>;

@@ -4,6 +4,8 @@
  *
  *     undefined -- nothing heard for 3 s --> unreachable -- heard again --> recovering -- equal again --> undefined
  *     undefined -- the lag or the conflicts are too much --> behind -- no longer --> undefined
+ *
+ * A drained datacenter is `resting` instead of `unreachable`, until its backlog is full.
  */
 import { amount, bytes, count, duration } from "../lib/amounts.ts";
 
@@ -116,11 +118,12 @@ export interface DatacenterMetadata {
   /** The age of the oldest write that either datacenter is missing, in ms. */
   readonly lagMs?: number | undefined;
   readonly settling?: Settling | undefined;
+  readonly isResting?: boolean | undefined;
 }
 
 export interface DatacenterStatus {
   readonly name: string;
-  readonly state: "unreachable" | "recovering" | "behind";
+  readonly state: "unreachable" | "resting" | "recovering" | "behind";
   /** The duration of the current or last outage; 0 without one. */
   readonly ms: number;
   /** The number of writes that either datacenter is missing, as far as the local one knows. */
@@ -148,7 +151,7 @@ const UNSETTLED_KEYS_MAX = 1_000;
 
 /** Returns the status of a remote datacenter; undefined if it is healthy. */
 export function datacenterStatus(metadata: DatacenterMetadata): DatacenterStatus | undefined {
-  const { name, here, there, outageMs, lagMs = 0, settling } = metadata;
+  const { name, here, there, outageMs, lagMs = 0, settling, isResting } = metadata;
   const links = here.flatMap(({ link }) => link ?? []);
   const backlogs = links.flatMap(({ backlog }) => backlog ?? []);
   const cut = here.filter(({ link }) => link !== undefined && link.silentMs >= SILENCE_MS);
@@ -158,6 +161,10 @@ export function datacenterStatus(metadata: DatacenterMetadata): DatacenterStatus
       ? ""
       : ` from ${cut.length === 1 ? cut[0]!.node : `${count(cut.length)} of ${count(here.length)} nodes`}`;
     const backlog = backlogs.length === 0 ? undefined : sumOfBacklogs(backlogs);
+    if (isResting && !backlog?.isFull) {
+      const text = `${name} is resting, and is offline; ${describeBacklog(backlog)} (${duration(ms)})`;
+      return { name, state: "resting", ms, writes: backlog?.writes ?? 0, text };
+    }
     const text = `${name} can't be reached${from}; ${describeBacklog(backlog)} (${duration(ms)})`;
     return { name, state: "unreachable", ms, writes: backlog?.writes ?? 0, isPartial: from !== "", text };
   }
@@ -172,6 +179,17 @@ export function datacenterStatus(metadata: DatacenterMetadata): DatacenterStatus
   const text = `${name} is reachable again after ${duration(outageMs)}${describeProgress(left, waited)}` +
     (trouble === undefined ? "" : `; ${trouble}`) + (left.isFull ? `; ${STILL_FULL}` : "");
   return { name, state: "recovering", ms: outageMs, writes: left.writes, text };
+}
+
+/** Why the nodes of a drained datacenter get no clients. */
+export function describeResting(name: string): string {
+  return `${name} is resting. To bring it back: dynomite drain ${name} --undo`;
+}
+
+/** Why keys can't move while a drained datacenter is switched off, as a phrase to follow the name of one of its nodes. */
+export function describeAbsence(name: string): string {
+  return `is down in the resting datacenter ${name}; start it, or remove ${name}, which then resyncs when it returns: ` +
+    `dynomite ring plan remove --datacenter ${name} --apply --lose-keys`;
 }
 
 /** Why conflicts aren't settled as fast as they arise; undefined if they are. */

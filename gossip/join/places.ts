@@ -4,6 +4,7 @@
  */
 import { amount } from "../../core/lib/amounts.ts";
 import { majority } from "../../core/pipeline/consistency.ts";
+import { describeAbsence } from "../../core/reports/datacenter_status.ts";
 import { addressOf } from "../../core/system/transport.ts";
 import { balance, isEven, type RackTokens, RING_SIZE, sizeOf, tokensAfter } from "../../core/ring/rack_tokens.ts";
 import { type NodeDescription, sharesToken } from "../../core/ring/topology.ts";
@@ -16,6 +17,8 @@ export interface ClusterState {
   readonly members: readonly Member[];
   /** By address: for how long a member has been down. */
   readonly downMs: ReadonlyMap<string, number>;
+  /** The datacenters that have been drained. */
+  readonly resting?: readonly string[] | undefined;
   /** Describes the operation in progress, which must finish before the next ring change. */
   readonly activity: string | undefined;
   /** Describes the data that would be lost by removing a member that is down; undefined if none would be. */
@@ -170,10 +173,13 @@ function chooseRack(racks: ReadonlyMap<string, readonly Member[]>, copies: numbe
   for (let number = 1;; number++) if (!racks.has(`rack${number}`)) return `rack${number}`;
 }
 
-function findDown({ members, downMs }: Pick<ClusterState, "members" | "downMs">): string | undefined {
+function findDown(
+  { members, downMs, resting }: Pick<ClusterState, "members" | "downMs" | "resting">,
+): string | undefined {
   const down = members.find((node) => downMs.has(addressOf(node)));
   if (down === undefined) return undefined;
   const node = machineOf(down);
+  if (resting?.includes(down.datacenter)) return `${node} ${describeAbsence(down.datacenter)}`;
   return members.some((other) => machineOf(other) === node && !downMs.has(addressOf(other)))
     ? `a worker of ${node} isn't running; if it can't start, stop that node, and replace it`
     : `${node} is down; start it, or use dynomite replace ${node} or dynomite remove ${node}`;

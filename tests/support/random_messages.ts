@@ -68,6 +68,7 @@ export class RandomMessages {
       excluded: this.optional(() => ring),
       kept: this.optional(() => this.list(() => this.integer())),
       ...this.flag() && { changing: `dc${this.integer()}` },
+      ...this.flag() && { resting: [`dc${this.integer()}`] },
       ...this.flag() && {
         groups: {
           together: this.list(group),

@@ -83,7 +83,11 @@ export const commands = [
     usage: "PREFIX|--db=N|--all [host:port] [--undo] [--force]",
     doc: "read and write some keys in every datacenter, also during a cut, and merge their changes",
   },
-
+  {
+    name: "drain",
+    usage: "DATACENTER [host:port] [--to=DATACENTER] [--force] [--undo]",
+    doc: "take a datacenter out of service, and wait until it is safe to switch off",
+  },
   {
     name: "healthcheck",
     usage: "[host:port] [--live | --safe-to-stop] [--wait=seconds]",

@@ -29,6 +29,7 @@ import { concernsHomes, hasHomes } from "../../contracts/homes.ts";
 import type { Setting } from "../../contracts/setting.ts";
 import { nextStamp } from "../../contracts/precedence.ts";
 import type { Replica } from "../../contracts/replica.ts";
+import { type Activity, REST, type Rest, restOf } from "../../contracts/resting.ts";
 import { labelOf } from "../../contracts/users.ts";
 import { Failure, FailureKind, Reply } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
@@ -106,6 +107,7 @@ export interface StateParts {
   setPreamble(text: string): void;
   answerHome(call: HomeCall): Promise<Answer>;
   isChangingHome(): boolean;
+  activity(): Activity;
 }
 
 export class ClusterState implements StateChanges, EvictionMarks {
@@ -114,6 +116,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
   readonly #applied: Map<string, string>;
   /** The datacenters that have a mark among the definitions. */
   readonly #evicted = new Set<string>();
+  readonly #rests = new Map<string, Rest>();
   readonly #calls: StateCalls;
   readonly #turns: Turns;
   readonly #deletions: Deletions;
@@ -219,7 +222,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
   }
   /** A home is stored before this node says anything else, so that no restart makes it serve the keys again. */
   #mergeDefinitions(definitions: readonly Definition[]): boolean {
-    const hasNewHome = this.#definitions.merge(definitions.filter(concernsHomes));
+    const hasNewHome = this.#definitions.merge(definitions.filter(isInPreamble));
     if (!this.#definitions.merge(definitions) && !hasNewHome) return false;
     this.onChanged();
     if (hasNewHome) {
@@ -229,9 +232,15 @@ export class ClusterState implements StateChanges, EvictionMarks {
     return true;
   }
   #useHomes(): void {
-    const definitions = this.#definitions.all.filter(concernsHomes);
+    const definitions = this.#definitions.all.filter(isInPreamble);
     for (const { kind, name } of definitions) if (kind === EVICTED) this.#evicted.add(name);
+    for (const one of definitions) if (one.kind === REST) this.#rests.set(one.name, restOf(one));
     if (definitions.length > 0) this.#parts.useHomes(definitions, noticeOf({ type: "homes", definitions }));
+  }
+
+  /** The records of the datacenters that have been drained. Like rules, they are changed with `putHome`. */
+  get rests(): ReadonlyMap<string, Rest> {
+    return this.#rests;
   }
 
   // ---- Eviction
@@ -243,7 +252,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
     this.#evicted.add(datacenter);
     this.#definitions.merge([markOf(datacenter)]);
     this.onChanged();
-    this.#parts.setPreamble(noticeOf({ type: "homes", definitions: this.#definitions.all.filter(concernsHomes) }));
+    this.#parts.setPreamble(noticeOf({ type: "homes", definitions: this.#definitions.all.filter(isInPreamble) }));
     // The state may be stored in the datastore, which is running a command.
     queueMicrotask(() => this.store());
   }
@@ -325,6 +334,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
   }
   async #answer(call: Call, peer: number | undefined): Promise<Answer> {
     if (call.type === "inspect") return { found: await this.#inspect() };
+    if (call.type === "activity") return { activity: this.#parts.activity() };
     if (call.type === "settle") return await this.#deletions.answer(call.changes);
     if (call.type === "homes") {
       this.#mergeDefinitions(call.definitions);
@@ -409,10 +419,11 @@ export class ClusterState implements StateChanges, EvictionMarks {
   #stopUsing(): void {
     const { logger, useHomes } = this.#parts;
     if (hasHomes(this.#definitions.all)) logger.warn("dropped the rules for homes: the cluster is leaderless now");
-    if (this.#definitions.all.some(concernsHomes)) useHomes([], noticeOf({ type: "homes", definitions: [] }));
+    if (this.#definitions.all.some(isInPreamble)) useHomes([], noticeOf({ type: "homes", definitions: [] }));
     this.#stage = "unused";
     this.#definitions.clear();
     this.#evicted.clear();
+    this.#rests.clear();
     this.#applied.clear();
     this.#merged.clear();
     this.store();
@@ -474,6 +485,11 @@ export class ClusterState implements StateChanges, EvictionMarks {
       return groups.length > 1 ? [`${labelOf([label])}: ${texts.join("; ")}`] : [];
     });
   }
+}
+
+/** True for what a node stores at once, and sends to each peer before any other message. */
+function isInPreamble(definition: Definition): boolean {
+  return concernsHomes(definition) || definition.kind === REST;
 }
 
 function shortDigestOf(text: string): string {

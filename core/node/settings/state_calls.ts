@@ -16,6 +16,7 @@ import {
 import { type Definition, definitionsSchema, type StateLinks, type StateNode } from "../../contracts/cluster_state.ts";
 import { type Credential, credentialsSchema } from "../../contracts/credential.ts";
 import type { HomeOutcome } from "../../contracts/homes.ts";
+import type { Activity } from "../../contracts/resting.ts";
 import { type Setting, settingsSchema } from "../../contracts/setting.ts";
 import type { Clock } from "../../system/clock.ts";
 
@@ -39,6 +40,8 @@ export type Call =
   | { readonly type: "abort"; readonly turn: string }
   /** The answer has the digests of what the callee and its datastore use. */
   | { readonly type: "inspect" }
+  /** The answer says what the callee is doing (node/drain/). */
+  | { readonly type: "activity" }
   /** The callee merges and stores the changes, and answers with its own (deletions.ts). */
   | { readonly type: "settle"; readonly changes: Changes }
   /** Rules for homes, which the callee merges and stores before it reads on. */
@@ -73,6 +76,7 @@ export interface Answer {
   /** The highest ballot that the callee knows. */
   readonly highest?: number | undefined;
   readonly changes?: Changes | undefined;
+  readonly activity?: Activity | undefined;
   readonly found?: Readonly<Record<string, string>> | undefined;
   readonly home?: HomeOutcome | undefined;
   /** The deleted users that the callee can do without. */
@@ -92,6 +96,7 @@ const call = variant("type", [
   object({ type: literal("commit"), turn: string(), changes }),
   object({ type: literal("abort"), turn: string() }),
   object({ type: literal("inspect") }),
+  object({ type: literal("activity") }),
   object({ type: literal("settle"), changes }),
   object({ type: literal("homes"), definitions: definitionsSchema }),
   object({
@@ -111,6 +116,11 @@ const answer = object({
   agrees: optional(boolean()),
   highest: optional(number()),
   changes: optional(changes),
+  activity: optional(object({
+    isStopping: boolean(),
+    quietMs: number(),
+    unsent: array(object({ datacenter: string(), writes: number(), ms: number(), streams: number() })),
+  })),
   found: optional(record(string(), string())),
   droppable: optional(array(string())),
   home: optional(union([

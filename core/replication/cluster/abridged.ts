@@ -44,8 +44,21 @@ function isSameData(a: unknown, b: unknown): boolean {
   return true;
 }
 const textOf = memoized((config: ClusterConfig) => {
-  const { number, attempt, origin, phase, ring, next, excluded, kept, changing, groups, roster } = config;
-  return JSON.stringify([number, attempt, origin, phase, kept, changing, ring, next, excluded, groups, roster]);
+  const { number, attempt, origin, phase, ring, next, excluded, kept, changing, groups, roster, resting } = config;
+  return JSON.stringify([
+    number,
+    attempt,
+    origin,
+    phase,
+    kept,
+    changing,
+    ring,
+    next,
+    excluded,
+    groups,
+    roster,
+    resting,
+  ]);
 });
 function isEqual(a: ClusterConfig, b: ClusterConfig): boolean {
   return a === b || (a.number === b.number && textOf(a) === textOf(b));

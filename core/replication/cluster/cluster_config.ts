@@ -60,6 +60,8 @@ export interface ClusterConfig {
    * then lead the change and hold the majority, so they can finish or abort it if that datacenter becomes unreachable.
    */
   readonly changing?: string | undefined;
+  /** The drained datacenters, sorted. Their members abstain, so that the others can decide while they are off. */
+  readonly resting?: readonly string[] | undefined;
   /** The `keep-together` and automatic groups, if there are any. While a group moves, `next` equals `ring`. */
   readonly groups?: KeyGroups | undefined;
   /**
@@ -103,7 +105,8 @@ export function findLater(own: Claim, others: readonly Claim[]): ClusterConfig |
 export function nextConfigWith(last: ClusterConfig, ring: readonly RingNode[]): ClusterConfig {
   const phase = isOneRack(ring) ? Phase.None : Phase.Running;
   const groups = settled(last.groups, false);
-  return { number: last.number + 1, attempt: 0, origin: last.origin, phase, ring, ...groups && { groups } };
+  const { number, origin, resting } = last;
+  return { number: number + 1, attempt: 0, origin, phase, ring, ...groups && { groups }, ...resting && { resting } };
 }
 
 /** True if `next` completes a move of keys, so that the learners of `config` become voters. */

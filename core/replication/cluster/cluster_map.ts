@@ -100,6 +100,7 @@ const config = object({
   excluded: optional(ring),
   kept: optional(array(number())),
   changing: optional(string()),
+  resting: optional(array(string())),
   groups: optional(object({
     together: array(group),
     moving: optional(group),

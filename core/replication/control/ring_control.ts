@@ -56,6 +56,10 @@ export class RingControl {
   get whyNotOrdered(): string | undefined {
     return this.#reconfigurator.whyNotOrdered;
   }
+  /** The resting datacenters, as far as the members have agreed on them. */
+  get resting(): readonly string[] {
+    return this.#reconfigurator.config.resting ?? [];
+  }
   /** Several racks share logs, which only the operator can end. */
   get refusesLegacyPeers(): boolean {
     return !isOneRack(this.#reconfigurator.config.ring);

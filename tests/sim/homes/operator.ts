@@ -1,4 +1,5 @@
 /** Runs an operator's commands as a shell would. */
+import { drain } from "../../../conf/cli/drain.ts";
 import { home, merge } from "../../../conf/cli/home.ts";
 import { removeCommand } from "../../../conf/cli/ring/node_commands.ts";
 import { ring } from "../../../conf/cli/ring/command.ts";
@@ -10,7 +11,7 @@ import { status } from "../../../conf/cli/status/status.ts";
 import type { Machine } from "../operator/machine.ts";
 import { captureConsole } from "../operator/simulate.ts";
 
-const commands: Readonly<Record<string, Command>> = { home, merge, remove: removeCommand, ring, status };
+const commands: Readonly<Record<string, Command>> = { drain, home, merge, remove: removeCommand, ring, status };
 
 /** Runs the `dynomite` command at the end of `text`. Returns its output, and its error after `error: `. */
 export async function paste(machine: Machine, text: string): Promise<string> {

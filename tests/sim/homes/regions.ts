@@ -18,16 +18,23 @@ export interface RegionOptions {
   readonly isExact?: boolean;
   /** For tests of the longest wait. By default, folders are so slow that a write waits 50 ms for a new segment. */
   readonly fsyncMs?: number;
+  /** Lets a test limit the bandwidth of connections that are already open. */
+  readonly hasPackets?: boolean;
 }
 
 export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
   readonly #flags: Settings;
   readonly #fsyncMs: number | undefined;
 
-  constructor({ store = "file", flags = {}, fsyncMs }: RegionOptions, seed = 1, print?: (line: string) => void) {
+  constructor(
+    { store = "file", flags = {}, fsyncMs, hasPackets }: RegionOptions,
+    seed = 1,
+    print?: (line: string) => void,
+  ) {
     super({ copies: 3, nodes: 3, store, commands: "same" }, seed, print, 0.25);
     this.#flags = flags;
     this.#fsyncMs = fsyncMs;
+    if (hasPackets) this.network.packets.rules.push(() => 0);
     const datacenterOf = (host: string) => this.find(host)?.flags.datacenter;
     this.network.delayBetween = (from, to) => {
       const [a, b] = [datacenterOf(from), datacenterOf(to)];

@@ -190,7 +190,7 @@ export class Machine extends SimMachine<State> {
         headers: new Headers(headers),
         callerAddress: "127.0.0.1",
       };
-      const timeoutMs = path.startsWith("/homes/") ? home.timeoutMs! : CALL_TIMEOUT_MS;
+      const timeoutMs = /^\/(homes|drain)\//.test(path) ? home.timeoutMs! : CALL_TIMEOUT_MS;
       const response = await Promise.race([respond(request), sleep(timeoutMs, clock)]);
       if (response === undefined) throw new AdminError(`${this} doesn't answer`);
       return { status: response.status, body: await response.text() };

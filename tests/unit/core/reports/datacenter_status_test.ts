@@ -89,3 +89,14 @@ Deno.test("sumOfUnsent() takes the size of the node that is closest to its limit
   assertEquals(sumOfUnsent(nodes), { writes: 10, ms: 7, bytes: 100, bytesMax: 200, streams: 3 });
   assertEquals(sumOfUnsent([...nodes, { writes: 1, ms: 0 }]).streams, undefined);
 });
+
+Deno.test("datacenterStatus() reports a resting datacenter as unreachable only when its backlog is full", () => {
+  const stateOf = (one: DatacenterLink | undefined) =>
+    datacenterStatus({ name: "dc2", here: [{ node: "a", link: one }], there: [], outageMs: undefined, isResting: true })
+      ?.state;
+  assertEquals([undefined, link(4000, {}), link(4000, { isFull: true })].map(stateOf), [
+    undefined,
+    "resting",
+    "unreachable",
+  ]);
+});
