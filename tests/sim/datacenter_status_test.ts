@@ -51,6 +51,31 @@ async function countDifferent(cluster: SimCluster, count: number): Promise<numbe
 const primaryAmong = (cluster: SimCluster, nodes: readonly number[]) =>
   nodes.find((index) => nodeAt(cluster, index).logs.status.replicas[0]!.isPrimary)!;
 
+Deno.test("a static datacenter without rules is drained, and its absence is no warning", async () => {
+  await using cluster = await start();
+  const request = { datacenter: "eu", isUndo: false, to: undefined, isForced: false };
+  await cluster.call(0, "SET", "k", "v");
+  const steps: unknown[] = [];
+  for (const count of [1, 2]) {
+    void nodeAt(cluster, 1).drains.advance(request, "a test").then((progress) => steps.push(progress));
+    await cluster.clock.until(() => steps.length === count);
+  }
+  assertEquals(steps[1], { lines: ["us has every write of eu: it is safe to switch eu off"] });
+  await cluster.stop(0);
+  await cluster.clock.run(15_000);
+  assertEquals([isHealthy(cluster, 1), await cluster.call(1, "GET", "k")], [true, "v"]);
+  assert(hasLogged(cluster, "eu is resting, and is offline"));
+  assertEquals(cluster.logger.lines.filter((line) => line.startsWith("warn")), []);
+});
+
+Deno.test("a node that stops during a cut logs the writes that it leaves behind", async () => {
+  await using cluster = await start();
+  cut(cluster, true);
+  await cluster.call(0, "SET", "k", "v");
+  await cluster.stop(0);
+  assert(hasLogged(cluster, "stopping although us lacks 1 write; this node keeps nothing on disk"));
+});
+
 Deno.test("a cut link is one finding, which advises replacing no node, even while it heals", async () => {
   await using cluster = await start(THREE_EACH);
   cut(cluster, true);

@@ -59,6 +59,18 @@ export class Drains {
     this.#node = node;
   }
 
+  /**
+   * To be called a few times per second. After concurrent drains, or the removal of the others, all datacenters can be
+   * marked. The last mark then ends, or it would take effect again when a datacenter joins.
+   */
+  update(): void {
+    const { logs, resting, settings: { state } } = this.#node;
+    if (!state?.rests.size || !logs.routing.isAgreed) return;
+    const { datacenters } = resting;
+    if (!datacenters.every((name) => this.#restOf(name).isResting)) return;
+    const [last] = datacenters.toSorted((a, b) => this.#restOf(b).at - this.#restOf(a).at);
+    if (last !== undefined) this.#record(last, { isResting: false });
+  }
   /** Takes the next step. Resolves when there is something to report, or after some seconds of waiting. */
   async advance(request: DrainRequest, client: string): Promise<DrainProgress> {
     const { clock } = this.#node;

@@ -83,8 +83,8 @@ export async function awaitOtherDatacenters(node: StoppingNode, limitMs: number)
   }
   if (verdict.lacking.length === 0) return;
   const outcome = dataStore.isVolatile
-    ? "they are only in memory here"
-    : "they are sent when this datacenter runs again";
+    ? "this node keeps nothing on disk"
+    : "sending resumes when this datacenter runs again";
   logger.warn("stopping although {lacking}; {outcome}", { lacking: describe(verdict), outcome });
 }
 

@@ -30,7 +30,7 @@ export class Resting {
     this.#node = node;
   }
 
-  /** Sorted by name. If all datacenters rest, after concurrent drains or a removal, none does. */
+  /** Sorted by name. If all datacenters are marked, none rests (`Drains.update`). */
   get all(): readonly string[] {
     const rests = this.#node.settings.state?.rests;
     if (!rests?.size) return [];

@@ -137,7 +137,7 @@ testInRegions("drain waits for clients, refuses what is unsafe, and can be force
   assert(await world.until(() => eu.node!.insight.whyBypassed()?.startsWith("eu is resting") === true, 30_000));
 });
 
-testInRegions("the others grow without a drained datacenter once it is removed, and it returns resting", {
+testInRegions("the others grow without a drained datacenter once it is removed, and one always stays in service", {
   nodes: { eu: 1, us: 1 },
   flags: { copies: "1" },
   isExact: true,
@@ -159,6 +159,16 @@ testInRegions("the others grow without a drained datacenter once it is removed, 
   assertStringIncludes(await check(eu, "/readyz"), "eu is resting");
   assertMatch(await paste(us, "dynomite drain eu --undo"), /all keys to eu\neu is in service$/);
   assertEquals(await callAll(eu, "GET a", "GET b"), ["new", "null"]);
+
+  // The datacenter that has taken over is lost, and is built again.
+  assertMatch(await paste(eu, "dynomite drain us"), /safe to switch us off$/);
+  eu.kill();
+  await world.sleep(6000);
+  assertStringIncludes(await paste(us, "dynomite drain us --undo"), "eu can't be reached");
+  assertStringIncludes(await paste(us, "dynomite ring plan remove --datacenter eu --apply --lose-keys"), "has left");
+  await world.mustHome(us, "all", "us");
+  await world.add("ap", { join: us.host });
+  assertEquals([us.node!.resting.all, await call(us, "GET a")], [[], "new"]);
 });
 
 for (const [count, pauseMs] of [[1, 0], [3, 0], [3, 20]] as const) {
