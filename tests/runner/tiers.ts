@@ -47,8 +47,8 @@ export const CORE: readonly string[] = [
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
   `auto_repair backlogs/random bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together
-  eviction/regions homes/bugs links/random liveness/long_scenarios locked_keys oracle_mistakes readiness relay
-  resting_cluster ring_changes spanning_requests`,
+  eviction/regions homes/bugs homes/drain links/random liveness/long_scenarios locked_keys oracle_mistakes readiness
+  relay resting_cluster ring_changes spanning_requests`,
 );
 
 export function tierOf(file: string): Tier {

@@ -1,8 +1,8 @@
 /**
  * Takes a datacenter out of service, and brings it back (docs/concepts/regions.md):
  *
- *     drain   move its homes  ->  mark it as resting  ->  wait until its clients have left, and the others have its writes
- *     undo    wait until it has the others' writes  ->  remove the mark  ->  move the homes back
+ *     drain   move its homes -> mark it as resting -> wait until its clients have left, and the others have its writes
+ *     undo    wait until it has the others' writes -> remove the mark -> move the homes back
  *
  * Each step follows from the rules and the datacenter's record alone, so any node can continue an interrupted command.
  *
@@ -28,7 +28,7 @@ import type { ClusterState } from "../settings/cluster_state.ts";
 import { namesOf, partnersOf, refusalOf, type Region, targetOf } from "./plan.ts";
 import type { Resting } from "./resting.ts";
 
-/** A request waits this long for progress, and then says what it waits for. So this is also the lag that an undo accepts. */
+/** A request waits this long for progress, and then says what it waits for. It is also the lag that an undo accepts. */
 const WAIT_MS = 5_000;
 const PAUSE_MS = 250;
 /** The clients have left once none has written for this long. */

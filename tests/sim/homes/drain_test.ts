@@ -2,11 +2,9 @@
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
 import type { Machine } from "../operator/machine.ts";
 import { paste } from "./operator.ts";
-import { call, callAll, type Regions, testInRegions } from "./regions.ts";
+import { call, callAll, testInRegions } from "./regions.ts";
+import { check, countAt, fill, slowDown } from "./slow_link.ts";
 
-async function check(machine: Machine, path: string): Promise<string> {
-  return (await machine.adminClient().get(path)).body.trim();
-}
 async function problemsAt(machine: Machine): Promise<string[]> {
   return (await machine.status()).filter(({ level }) => level !== "healthy").map(({ text }) => text)
     .filter((text) => !/ of 3 copies$/.test(text));
@@ -14,22 +12,6 @@ async function problemsAt(machine: Machine): Promise<string[]> {
 function homesAt({ node }: Machine): string[] {
   return node!.homes.rules.map(({ home }) => home!);
 }
-/** Makes the link between two datacenters carry 50 KB per second. */
-function slowDown(world: Regions, one: string, other: string): void {
-  const hostsIn = (name: string) => world.in(name).map(({ host }) => host);
-  world.network.packets.limitBetween(hostsIn(one), hostsIn(other), 50_000);
-}
-/** Writes keys of 2 KB that don't compress, and returns their names. */
-async function fill(world: Regions, machine: Machine, prefix: string, count: number): Promise<string[]> {
-  const keys = Array.from({ length: count }, (_, i) => `${prefix}${i}`);
-  const noise = () => Uint8Array.from({ length: 1500 }, () => world.random.below(256)).toBase64();
-  assertEquals(new Set(await callAll(machine, ...keys.map((key) => ["SET", key, noise()]))), new Set(["OK"]));
-  return keys;
-}
-async function countAt(machine: Machine, keys: readonly string[]): Promise<number> {
-  return Number(await call(machine, ["EXISTS", ...keys]));
-}
-
 testInRegions("a drained datacenter can be switched off, and returns with its homes", {
   nodes: { eu: 3, us: 3 },
   hasPackets: true,
@@ -170,33 +152,3 @@ testInRegions("the others grow without a drained datacenter once it is removed, 
   await world.add("ap", { join: us.host });
   assertEquals([us.node!.resting.all, await call(us, "GET a")], [[], "new"]);
 });
-
-for (const [count, pauseMs] of [[1, 0], [3, 0], [3, 20]] as const) {
-  testInRegions(`a clean stop of ${count} nodes, ${pauseMs} ms apart, sends their writes over a slow link`, {
-    nodes: { eu: count, us: 1 },
-    hasPackets: true,
-  }, async (world) => {
-    const [eu, us] = [world.in("eu"), world.in("us")[0]!];
-    slowDown(world, "eu", "us");
-    const keys = await fill(world, eu[0]!, "a", 400);
-    await world.sleep(4000);
-    assertMatch(await check(us, "/readyz?max_lag=1s"), /^this datacenter is [\d.]+ s behind eu; max_lag is 1.0 s$/);
-    assertEquals([await check(us, "/readyz?max_lag=1m"), await check(us, "/readyz")], ["OK", "OK"]);
-    assertMatch(await check(us, "/readyz?max_lag=5"), /^max_lag: expected a positive integer and ms, s, m or h/);
-    assertMatch(await check(eu[0]!, "/safe_to_stop"), count === 1 ? /^us still lacks \d+ writes/ : /^OK$/);
-    // The primary goes first, so that the others have to elect a new one.
-    const order = eu.toSorted((a, b) => Number(isPrimary(b)) - Number(isPrimary(a)));
-    const stops = [];
-    for (const machine of order) {
-      stops.push(world.timed(() => machine.stop()));
-      if (pauseMs > 0) await world.sleep(pauseMs);
-    }
-    const [[, firstRoundTrips]] = await Promise.all(stops) as [[void, number]];
-    assertEquals(await countAt(us, keys), 400);
-    assertEquals(firstRoundTrips < 20, pauseMs > 0, "only a node that the majority needs waits");
-  });
-}
-
-function isPrimary({ node }: Machine): boolean {
-  return node!.logs.status.replicas.some(({ isPrimary }) => isPrimary);
-}
