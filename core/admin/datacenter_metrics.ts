@@ -31,7 +31,10 @@ const gauges: readonly Gauge[] = [
   ["unsettled_keys", "Keys that may differ from a datacenter because of conflicts.", ({ settling }) => settling?.keys],
 ];
 
-export function writeDatacenters({ topology, datacenters, homes: { rules } }: AdminNode, out: MetricsText): void {
+export function writeDatacenters(
+  { topology, datacenters, resting, homes: { rules } }: AdminNode,
+  out: MetricsText,
+): void {
   const { statuses, figures, settling } = datacenters;
   const others = topology.datacenters.filter(({ name }) => name !== topology.local.datacenter).map(({ name }) => ({
     name,
@@ -45,6 +48,10 @@ export function writeDatacenters({ topology, datacenters, homes: { rules } }: Ad
       if (value !== undefined) out.add(value, { datacenter: other.name });
     }
   }
+  out.family("dynomite_datacenter_resting", "gauge", "1 if the other datacenter is drained, else 0.");
+  for (const { name } of others) out.add(Number(resting.has(name)), { datacenter: name });
+  out.family("dynomite_node_resting", "gauge", "1 if this node's datacenter is drained, else 0.")
+    .add(Number(resting.has(topology.local.datacenter)));
   out.family(
     "dynomite_datacenter_conflicts_total",
     "counter",

@@ -82,7 +82,8 @@ export async function changeHome({ node, args: [action], query, client }: AdminC
     results.filter((one) => typeof one !== "string"),
     results.filter((one) => typeof one === "string"),
   ];
-  const lines = [...new Set(bodies.flatMap(({ lines }) => lines))];
+  // What all changes have in common comes last.
+  const lines = [...new Set(bodies.flatMap(({ lines }) => lines).reverse())].reverse();
   if (failures.length > 0) return text(`${[...new Set(failures), ...lines].join("; ")}\n`, 409);
   return json({ ...bodies[0]!, lines } satisfies HomeChangeBody);
 }

@@ -77,6 +77,7 @@ const combines = new Map<string, Combine>([
     ...["node_info", "node_state", "topology_version", "peer_state", "datacenter_waiting_writes"]
       .concat("cluster_version_info", "upgrade_outdated_nodes", "upgrade_holding_nodes", "backup_age_seconds")
       .concat("backup_fault_age_seconds", "home_rules", "home_rules_moving", "rules")
+      .concat("datacenter_resting", "node_resting")
       .concat("datacenter_behind", "datacenter_unsettled_keys", "datacenter_backlog_age_seconds")
       .concat("datacenter_backlog_writes", "datacenter_backlog_bytes", "datacenter_backlog_limit_bytes")
       .concat("ring_nodes", "ring_ownership_ratio", "requests_failing").map((name) => `dynomite_${name}`),

@@ -85,20 +85,22 @@ export function describeRegions(node: AdminNode, view: RegionView, ownLinks: rea
       nodes: machines.length,
       nodes_up: machines.filter((workers) => workers.every((one) => isUp(node, one))).length,
       round_trip_ms: link === undefined || there.length === 0 ? null : time.roundTripMsTo(name) ?? null,
-      links: link === undefined ? [...ownLinks] : others.map((to) => describeRemoteLink(there, to)),
+      links: link === undefined
+        ? [...ownLinks]
+        : others.map((to) => describeRemoteLink(there, to, node.resting.has(to))),
     };
   });
 }
 
 /** The link from another datacenter, as its nodes report it. Its conflicts are known only at its two ends. */
-function describeRemoteLink(reports: ReturnType<typeof reportsOf>, name: string): RegionLink {
+function describeRemoteLink(reports: ReturnType<typeof reportsOf>, name: string, isResting: boolean): RegionLink {
   const parts = reports.map(([, report]) => report.unsent?.[name]);
   const unsent = parts.every((part) => part !== undefined) ? sumOfUnsent(parts) : undefined;
   const here = reports.map(([one, { links }]) => ({
     node: addressOf(one),
     link: links.find(({ datacenter }) => datacenter === name),
   }));
-  const status = datacenterStatus({ name, here, there: [], outageMs: undefined, lagMs: unsent?.ms });
+  const status = datacenterStatus({ name, here, there: [], outageMs: undefined, lagMs: unsent?.ms, isResting });
   return describeLink({ name, unsent, settling: undefined }, status);
 }
 

@@ -4,7 +4,7 @@ groups:
   - name: dynomite-nodes
     rules:
       - alert: DynomiteNodeDown
-        expr: up{job="dynomite"} == 0
+        expr: up{job="dynomite"} == 0 unless on (instance) last_over_time(dynomite_node_resting[7d]) == 1
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -175,14 +175,16 @@ groups:
           description: >-
             From a quarter of its limit on, writes to merged keys can be refused. Reconnect or remove that datacenter, or add disk space.
       - alert: DynomitePeerDown
-        expr: dynomite_peer_up == 0
+        expr: dynomite_peer_up == 0 unless on (job, datacenter) dynomite_datacenter_resting == 1
         for: 2m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} can't reach {{ $labels.peer }}"
           description: "The peer in {{ $labels.datacenter }}/{{ $labels.rack }} or the network is down. /peers has the last error."
       - alert: DynomitePeerDownForAll
-        expr: max by (job, peer, datacenter, rack) (dynomite_peer_up) == 0
+        expr: >-
+          max by (job, peer, datacenter, rack) (dynomite_peer_up) == 0
+          unless on (job, datacenter) dynomite_datacenter_resting == 1
         for: 2m
         labels: { severity: critical }
         annotations:
