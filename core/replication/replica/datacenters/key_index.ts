@@ -85,6 +85,8 @@ export class KeyIndex {
   #keys = new ChangeChains();
   /** By epoch, the position in an entry's ID after which its indexed entries only settle keys. */
   readonly #lastChanges = new Map<number, number>();
+  /** By epoch of another datacenter: its last entry that an earlier primary has got as a resync's values. */
+  readonly #copied = new Map<number, number>();
   /** The index covers the entries in `(#after, #end]`. */
   #after = 0;
   #end = 0;
@@ -112,6 +114,7 @@ export class KeyIndex {
     this.flushes.clear();
     this.swaps.clear();
     this.#lastChanges.clear();
+    this.#copied.clear();
     this.busy.clear();
     this.keyless = [];
     this.#unindexed = undefined;
@@ -173,10 +176,11 @@ export class KeyIndex {
     return this.#unindexed ??= log.baseAt(this.#after, log.archiveBase, log.oldest).version;
   }
   /**
-   * True if the log may have dropped a change that isn't in `version`. Snapshots don't count. Otherwise those that cross
+   * True if the data may have a change that is neither in `version` nor in the log. Snapshots don't count. Otherwise those that cross
    * could push each other out of a small log, and none would ever be adopted.
    */
   hasDroppedOthers(version: VersionVector): boolean {
+    if (this.#copied.entries().some(([epoch, position]) => !version.has({ epoch, position }))) return true;
     return this.#log.archiveBase.version.some(({ epoch, position }) =>
       !version.has({ epoch, position: Math.min(position, this.#lastChanges.get(epoch) ?? position) })
     );
@@ -226,7 +230,13 @@ export class KeyIndex {
     const time = { timestamp, epoch };
     this.last = newer(this.last, time);
     this.#keys.trim();
-    if (timestamp === PLACEHOLDER_TIMESTAMP) this.copiedAt = Math.max(this.copiedAt, this.last.timestamp);
+    if (timestamp === PLACEHOLDER_TIMESTAMP) {
+      this.copiedAt = Math.max(this.copiedAt, this.last.timestamp);
+      // This primary knows which keys its own resyncs have changed (copied_keys.ts).
+      if (position <= this.#log.epoch.start && datacenterOf(epoch) !== this.#datacenter) {
+        this.#copied.set(epoch, firstAt);
+      }
+    }
     let isAtFront = true;
     let mayChange = timestamp === PLACEHOLDER_TIMESTAMP;
     while (effects.next()) {
