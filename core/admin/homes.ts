@@ -45,7 +45,7 @@ export function inOrder(rules: readonly HomeRule[]): HomeRule[] {
 }
 
 export function describeRule(rule: HomeRule, awaited: readonly string[] = []): string {
-  const [{ keys, home, isMoving, closure }, what] = [rule, describeKeys(rule.keys)];
+  const [{ home, isMoving, closure }, what] = [rule, describeKeys(rule.keys)];
   if (!isMoving) {
     return home === MERGED
       ? `all datacenters merge ${what}`

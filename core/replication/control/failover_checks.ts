@@ -122,7 +122,7 @@ export class FailoverChecks implements FailoverHost {
     return this.#rules.values().some(({ failover }) => failover!.stale.includes(datacenter));
   }
   hasStale(key: KeyName): boolean {
-    return (this.#table.ofName(key)?.failover!.stale.length ?? 0) > 0;
+    return (this.#table.ofName(key)?.failover?.stale.length ?? 0) > 0;
   }
   isDeposed(datacenter: string): boolean {
     return this.#rules.values().some((rule) =>

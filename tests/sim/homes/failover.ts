@@ -30,7 +30,7 @@ export async function runFailover(world: HomesWorld): Promise<void> {
   const stop = await workload.start();
   const isRight = ({ isMoving, failover }: HomeRule) => !isMoving && failover!.stale.length === 0;
   const isHealed = (machine: Machine) =>
-    machine.node?.settings.state!.nodes.every(({ isUp }) => isUp) === true && rulesOf(machine).every(isRight) &&
+    machine.node?.settings.state?.nodes.every(({ isUp }) => isUp) === true && rulesOf(machine).every(isRight) &&
     machine.node.homes.freeze?.at === world.members[0]!.node?.homes.freeze?.at;
   const move = () => operators.move(world.pick(world.members), world.pick(names), world.pick(world.regions));
 
