@@ -21,7 +21,7 @@ export function describeBriefly(): string {
     "keep-together",
     "home",
     "merge",
-
+    "drain",
     "healthcheck",
     "certificate",
     "torture",
