@@ -55,6 +55,15 @@ export function onlyHomeOf(keys: HomeKeys, rules: readonly HomeRule[]): string |
   return homes.size === 1 && isDatacenter(home) ? home : undefined;
 }
 
+/** True if the other datacenters have all writes to these keys, once they have those of their home. */
+export function canLeaveOut(skipped: readonly string[], keys: HomeKeys, rules: readonly HomeRule[]): boolean {
+  const home = onlyHomeOf(keys, rules);
+  if (home === undefined || skipped.includes(home)) return false;
+  // One that has missed an earlier move may lack the writes of an earlier home.
+  const behind = governing(keys, rules).flatMap((rule) => [...rule!.skipped, ...rule!.failover?.stale ?? []]);
+  return behind.every((name) => skipped.includes(name));
+}
+
 /** The rules that now apply to the keys for which a rule of this name would. Undefined stands for none. */
 function governing(keys: HomeKeys, rules: readonly HomeRule[]): readonly (HomeRule | undefined)[] {
   const own = rules.find((rule) => ruleNameOf(rule.keys) === ruleNameOf(keys));

@@ -152,6 +152,18 @@ testInRegions("a transaction over several shards is whole or absent, whenever th
   assertEquals(found.size, 2);
 });
 
+testInRegions("a home without successors moves while a third datacenter is cut off", SMALL, async (world) => {
+  const [eu, us, ap] = world.machines as [Machine, Machine, Machine];
+  world.cut("ap");
+  await call(eu, "INCR n");
+  await world.sleep(4000);
+  assertEquals(await paste(us, "dynomite home --all us"), "moved the home of all keys from eu to us");
+  assertEquals(await call(eu, "INCR n"), "2");
+  world.cut("eu");
+  await world.sleep(4000);
+  assertMatch(await paste(ap, "dynomite home --all ap"), /^error: eu can't be reached.*nothing was changed/);
+});
+
 const TWO = { nodes: { eu: 1, us: 1 }, isExact: true };
 
 testInRegions("a home that starts serves nothing until another datacenter has answered", TWO, async (world) => {

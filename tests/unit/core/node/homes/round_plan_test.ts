@@ -2,7 +2,7 @@ import { assertEquals, assertMatch } from "@std/assert";
 import { after } from "../../../../../core/contracts/failover.ts";
 import { type HomeRule, keysOfRule, MERGED } from "../../../../../core/contracts/homes.ts";
 import { opened, planRound, type RoundFacts } from "../../../../../core/node/homes/round_plan.ts";
-import { chooseSuccessors, onlyHomeOf } from "../../../../../core/node/homes/successors.ts";
+import { canLeaveOut, chooseSuccessors, onlyHomeOf } from "../../../../../core/node/homes/successors.ts";
 
 const GROUP = ["eu", "us", "ap"];
 const ALL = keysOfRule("all");
@@ -101,4 +101,13 @@ Deno.test("onlyHomeOf() names a datacenter only if no other has been serving any
     undefined,
   ]);
   assertEquals(onlyHomeOf(ALL, [{ ...rules[0]!, isMoving: true }]), undefined);
+});
+
+Deno.test("canLeaveOut() needs the home, and no datacenter that has missed its last move", () => {
+  const [whole, partial] = [plainRule("all", "us"), { ...plainRule("all", "us"), skipped: ["ap"] }];
+  const cases = [[whole, "ap"], [whole, "us"], [partial, "ap"], [partial, "eu"], [
+    plainRule("all", MERGED),
+    "ap",
+  ]] as const;
+  assertEquals(cases.map(([rule, name]) => canLeaveOut([name], ALL, [rule])), [true, false, true, false, false]);
 });
