@@ -15,6 +15,9 @@ interface Flags {
   all: true;
   from: string;
   then: string;
+  only: true;
+  with: string;
+  everywhere: true;
   undo: true;
   force: true;
   list: true;
@@ -29,6 +32,7 @@ const changeFlags: readonly FlagRow[] = [
     doc: "the keys of a database, instead of a prefix",
   },
   { long: "all", doc: "all keys that have no other rule" },
+  { long: "everywhere", doc: "store the keys in all datacenters, in place of --only" },
   { long: "undo", doc: "remove the rule" },
   { long: "force", doc: "leave out unreachable datacenters, and the writes that they haven't sent yet" },
 ];
@@ -39,6 +43,8 @@ const homeFlags: readonly FlagRow[] = [
     argument: textArgument("two datacenters, such as us,ap, or none"),
     doc: "the two datacenters that take over if the home is lost, or none",
   },
+  { long: "only", doc: "store the keys only in the datacenters that the command names" },
+  { long: "with", argument: textArgument("datacenters, such as uk,de"), doc: "other datacenters for --only" },
 ];
 
 export const home: Command<Flags> = commandFor("set");
@@ -66,7 +72,10 @@ function commandFor(action: "set" | "merge"): Command<Flags> {
         const body = await ask(client, "/homes", homesBody);
         print(body, body.rules.length === 0 ? ["no keys have a home"] : body.rules.map(({ text }) => text));
       } else {
-        if (given.undo && given.then !== undefined) throw new FlagError("--then can't be used with --undo");
+        const placing = flags.filter(({ long }) => ["then", "only", "with", "everywhere"].includes(long));
+        if (given.undo) refuseFlags(given, placing, "can't be used with --undo");
+        if (given.only && given.everywhere) throw new FlagError("--only can't be used with --everywhere");
+        if (given.with !== undefined && !given.only) throw new FlagError("--with needs --only");
         const query = queryOf(given);
         if (namesHome(given)) query.set("datacenter", given.operands!.at(-1)!);
         const body = await ask(client, `/homes/${given.undo ? "remove" : action}?${query}`, homeChangeBody);
@@ -96,6 +105,8 @@ function queryOf(given: Partial<Flags>): URLSearchParams {
   }
   return new URLSearchParams({
     ...then !== undefined && { then },
+    ...given.only && { only: given.with ?? "" },
+    ...given.everywhere && { everywhere: "" },
     ...from !== undefined ? { from } : all ? { all: "" } : db === undefined ? { prefix } : { db: String(db) },
     ...force && { force: "true" },
   });

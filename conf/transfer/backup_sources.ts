@@ -2,6 +2,7 @@
 import { crc32 } from "node:zlib";
 import { appendLocal, readLocal } from "../../core/backup/scratch.ts";
 import { TransferError } from "../../core/backup/errors.ts";
+import type { BarredFromBackup } from "../../core/backup/saved_rules.ts";
 import { duration } from "../../core/lib/amounts.ts";
 import { ByteWriter, decodeLatin1 } from "../../core/lib/bytes.ts";
 import { sleep } from "../../core/system/clock.ts";
@@ -26,6 +27,8 @@ const BUFFERED_BYTES_MAX = 16 * 1024 * 1024;
 export interface SourceParts {
   readonly client: Client;
   readonly progress: Progress;
+  /** The keys that the backup's datacenter may not store. Its snapshots lack them, but SCAN lists them. */
+  readonly barred?: BarredFromBackup | undefined;
   /** Runs `read` once the serving nodes have all keys, and reruns it if that changed meanwhile. */
   whileComplete<T>(read: () => Promise<T>): Promise<T>;
 }
@@ -83,7 +86,7 @@ export async function* readSnapshots(
  * spread by their hash over files in `folder`, each of which is small enough to find its duplicates in memory.
  */
 export async function* readOneByOne(folder: string, parts: SourceParts): AsyncGenerator<Entry[]> {
-  const { client, progress, whileComplete } = parts;
+  const { client, progress, whileComplete, barred } = parts;
   const lists = await whileComplete(async () => {
     await Deno.remove(folder, { recursive: true }).catch(() => {});
     await Deno.mkdir(folder, { mode: 0o700 });
@@ -93,7 +96,9 @@ export async function* readOneByOne(folder: string, parts: SourceParts): AsyncGe
     for (const [database, size] of sizes) {
       const list = new NameList(`${folder}/${database}`, size);
       lists.set(database, list);
-      for await (const keys of scanKeys(client, database)) progress.add(keys.length, list.add(keys));
+      for await (const keys of scanKeys(client, database)) {
+        progress.add(keys.length, list.add(keys.filter((key) => !barred?.has(key, database))));
+      }
       list.flush();
     }
     return lists;

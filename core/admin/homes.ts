@@ -12,7 +12,8 @@ import {
   successorsOf,
   textOfPrefix,
 } from "../contracts/homes.ts";
-import { duration } from "../lib/amounts.ts";
+import { includes, onlyOf } from "../contracts/residency.ts";
+import { duration, listOf } from "../lib/amounts.ts";
 import { decodeLatin1, encode } from "../lib/bytes.ts";
 import type { HomeChangeBody, HomesBody } from "../reports/admin_bodies.ts";
 import type { AdminNode } from "./admin_node.ts";
@@ -30,6 +31,7 @@ export function showHomes({ node }: AdminCall): Response {
     home: rule.home || null,
     merged: rule.home === MERGED,
     ...successorsOf(rule).length > 0 && { successors: [...successorsOf(rule)], stale: [...rule.failover!.stale] },
+    ...rule.storage?.only && { only: [...rule.storage.only] },
     moving: rule.isMoving,
     skipped: [...rule.skipped],
     time: rule.at,
@@ -47,20 +49,19 @@ export function inOrder(rules: readonly HomeRule[]): HomeRule[] {
 export function describeRule(rule: HomeRule, awaited: readonly string[] = []): string {
   const [{ home, isMoving, closure }, what] = [rule, describeKeys(rule.keys)];
   if (!isMoving) {
-    return home === MERGED
-      ? `all datacenters merge ${what}`
-      : `${home} is the home of ${what}${describeSuccessors(rule)}`;
+    return home === MERGED ? `all datacenters merge ${what}` : `${home} is the home of ${what}${describeTerms(rule)}`;
   }
   if (closure === "frozen") return `the datacenters are choosing the home of ${what}`;
   const wait = awaited.length > 0 ? `; the move waits for ${awaited.join(" and ")}` : "";
   return `the home of ${what} is ${isDatacenter(home) ? `moving to ${home}` : "being removed"}${wait}`;
 }
 
-function describeSuccessors(rule: HomeRule | undefined): string {
+function describeTerms(rule: HomeRule | undefined): string {
   const names = successorsOf(rule).map((name) =>
     rule!.failover!.stale.includes(name) ? `${name} (once it has caught up)` : name
   );
-  return names.length === 0 ? "" : `, then ${names.join(", ")}`;
+  const only = onlyOf(rule);
+  return (names.length === 0 ? "" : `, then ${names.join(", ")}`) + (only ? `; stored only in ${listOf(only)}` : "");
 }
 
 export async function changeHome({ node, args: [action], query, client }: AdminCall): Promise<Response> {
@@ -75,8 +76,10 @@ export async function changeHome({ node, args: [action], query, client }: AdminC
   if (!["", "true", "false"].includes(isForced)) return badValue("force", isForced, "true or false");
   const successors = then === "none" ? [] : then?.split(",").map((name) => name.trim());
   if (successors?.includes("")) return badValue("then", then!, "two datacenters, such as us,ap, or none");
+  const only = onlyIn(query, action!);
+  if (only instanceof Response) return only;
   const home = action === "merge" ? MERGED : datacenter;
-  const changes = all.map((keys) => ({ keys, home, successors, isForced: isForced !== "false" }));
+  const changes = all.map((keys) => ({ keys, home, successors, only, isForced: isForced !== "false" }));
   const results = await Promise.all(changes.map((change) => run(change, node, client ?? "the stats port")));
   const [bodies, failures] = [
     results.filter((one) => typeof one !== "string"),
@@ -86,6 +89,16 @@ export async function changeHome({ node, args: [action], query, client }: AdminC
   const lines = [...new Set(bodies.flatMap(({ lines }) => lines).reverse())].reverse();
   if (failures.length > 0) return text(`${[...new Set(failures), ...lines].join("; ")}\n`, 409);
   return json({ ...bodies[0]!, lines } satisfies HomeChangeBody);
+}
+
+function onlyIn(query: URLSearchParams, action: string): HomeChange["only"] | Response {
+  const [only, isEverywhere] = [query.get("only"), query.has("everywhere")];
+  if (only !== null && (action !== "set" || isEverywhere)) {
+    return text(`expected no &only, because the keys ${isEverywhere ? "are stored everywhere" : "get no home"}\n`, 400);
+  }
+  if (isEverywhere) return action === "remove" ? text("expected no &everywhere with remove\n", 400) : null;
+  const names = only === "" ? [] : only?.split(",").map((name) => name.trim());
+  return names?.includes("") ? badValue("only", only!, "nothing, or datacenters, such as uk,de") : names;
 }
 
 /** Resolves with a text if the change fails. */
@@ -108,7 +121,25 @@ async function run(change: HomeChange, node: AdminNode, client: string): Promise
       last_contact_ms: node.datacenters.links.find((link) => link.datacenter === datacenter)?.silentMs || null,
     }));
   const result = { home: change.home || null, former, skipped: [...skipped], missing };
-  return { ...result, lines: describeChange(change, result, after) };
+  const barring = change.only && after !== undefined ? describeBarring(after, node) : [];
+  return { ...result, lines: [...describeChange(change, result, after), ...barring] };
+}
+
+function describeBarring(rule: HomeRule, { homes, topology }: AdminNode): string[] {
+  const { keys } = rule;
+  const isWithin = ({ keys: other }: HomeRule) =>
+    keys.type === "prefix"
+      ? other.type === "prefix" && other.prefix.startsWith(keys.prefix)
+      : other.type === "prefix" || keys.type === "all";
+  const isOutside = (name: string) => !includes(onlyOf(rule), name);
+  const exceptions = homes.rules.filter((other) => isWithin(other) && (onlyOf(other)?.some(isOutside) ?? true));
+  const barred = [...new Set(topology.nodes.map(({ datacenter }) => datacenter))].filter(isOutside).sort();
+  return [
+    ...inOrder(exceptions).map((other) => `that doesn't apply to ${describeKeys(other.keys)}, because of another rule`),
+    ...barred.length > 0
+      ? [`the copies in ${listOf(barred)} are being removed; dynomite verify passes when they are gone`]
+      : [],
+  ];
 }
 
 function keysIn(query: URLSearchParams, { options, parts, homes }: AdminNode): readonly HomeKeys[] | Response {
@@ -134,7 +165,7 @@ function keysIn(query: URLSearchParams, { options, parts, homes }: AdminNode): r
 }
 
 function describeChange(
-  { keys, home, successors, isForced }: HomeChange,
+  { keys, home, successors, only, isForced }: HomeChange,
   { former, skipped, missing }: Pick<HomeChangeBody, "former" | "skipped" | "missing">,
   rule: HomeRule | undefined,
 ): string[] {
@@ -145,9 +176,9 @@ function describeChange(
     ? `all datacenters now read, write and merge ${what}`
     : former === null || former === home
     ? `${home} is ${
-      former === null ? "now " : isForced || successors !== undefined ? "" : "already "
-    }the home of ${what}${describeSuccessors(rule)}`
-    : `moved the home of ${what} from ${former} to ${home}${describeSuccessors(rule)}`;
+      former === null ? "now " : isForced || successors !== undefined || only !== undefined ? "" : "already "
+    }the home of ${what}${describeTerms(rule)}`
+    : `moved the home of ${what} from ${former} to ${home}${describeTerms(rule)}`;
   if (!isForced || (former === home && skipped.length === 0)) return [done];
   if (skipped.length === 0) return [done, "all datacenters took part, so no write is missing"];
   return [

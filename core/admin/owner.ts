@@ -13,6 +13,8 @@ import { describeRule } from "./homes.ts";
 import { regionViewOf } from "./regions.ts";
 import { badValue, json, parseInteger, text } from "./responses.ts";
 import { judgeRule, type RuleVerdict } from "./rule_state.ts";
+import { includes, onlyOf } from "../contracts/residency.ts";
+import { listOf } from "../lib/amounts.ts";
 
 const DATABASE_MAX = 1023;
 
@@ -72,10 +74,11 @@ export function describeOwners(key: Uint8Array, view: RingView, rules: KeyRules,
   };
   const { rule, verdict } = rules.homeOf?.(key, database, id) ?? {};
   const homeProblem = verdict?.fails.length ? describeProblem([rule!], verdict) : undefined;
+  const isStoredAt = (node: number) => includes(onlyOf(rule), topology.nodes[node]!.datacenter);
   const planOf = (access: Access) => {
     const { nodes, needed, failure } = rules.insight.planKey(key, access, database);
     const isWrite = access === Access.Write;
-    if (rule === undefined || (!isWrite && rules.levels.read === Consistency.One)) {
+    if (rule === undefined || (!isWrite && rules.levels.read === Consistency.One && isStoredAt(0))) {
       const refusal = isWrite ? findFullBacklog(nodes.map((index) => topology.nodes[index]!), view) : undefined;
       return { nodes, needed, problem: failure?.toString() ?? refusal };
     }
@@ -94,7 +97,7 @@ export function describeOwners(key: Uint8Array, view: RingView, rules: KeyRules,
   return {
     hashed: tag === undefined ? null : new TextDecoder().decode(tag),
     token: String(token),
-    owners: nearest.map((index) => {
+    owners: nearest.filter(isStoredAt).map((index) => {
       const node = topology.nodes[index]!;
       const position = reads.nodes.indexOf(index);
       return {
@@ -129,10 +132,11 @@ function findFullBacklog(primaries: readonly RingNode[], { reportOf }: RingView)
 function describeWhere(rule: HomeRule | undefined, own: string, { levels }: KeyRules): string {
   if (rule === undefined) return `Requests run here in ${own}: each datacenter writes this key, and merges the writes.`;
   if (rule.isMoving) return `Requests wait, because ${describeRule(rule)}.`;
-  const readsHere = levels.read === Consistency.One && rule.home !== own;
+  const readsHere = levels.read === Consistency.One && rule.home !== own && includes(onlyOf(rule), own);
   const successors = successorsOf(rule);
   return `${readsHere ? "Writes" : "Requests"} run in ${rule.home}, the home of ${describeKeys(rule.keys)}.` +
     (successors.length > 0 ? ` Its successors are ${successors.join(" and ")}.` : "") +
+    (rule.storage?.only ? ` The key is stored only in ${listOf(rule.storage.only)}.` : "") +
     (readsHere ? ` Reads use the copy in ${own}.` : "");
 }
 

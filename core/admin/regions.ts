@@ -115,6 +115,7 @@ export function describeRules(rules: readonly HomeRule[], view: RegionView): Rul
       keys: labelOf(rule.keys, all.length > 1),
       home: rule.home || null,
       successors: [...successorsOf(rule)],
+      ...rule.storage?.only && { only: [...rule.storage.only] },
       state,
       failing: [...fails],
       text: predicate === undefined ? null : `${rule.isMoving ? "the move" : rule.home} ${predicate}`,

@@ -191,7 +191,8 @@ export const routes: readonly Route[] = [
     answerMs: CHANGE_MS,
     doc: "Gives the keys of `?prefix=TEXT`, `?db=NUMBER` or `?all` the home `&datacenter=NAME`, or removes their " +
       "rule, and waits for the move. `?from=NAME` chooses all rules of a datacenter, `&then=A,B` or `&then=none` " +
-      "sets the successors, and `&force` leaves out unreachable datacenters.",
+      "sets the successors, `&only`, `&only=A,B` or `&everywhere` says where the keys are stored, and `&force` " +
+      "leaves out unreachable datacenters.",
     handle: changeHome,
   },
   {

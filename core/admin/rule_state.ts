@@ -1,6 +1,7 @@
 /** Decides whether the keys of a rule are served, and what to do if not. Every view of the rules shows this verdict. */
-import { advisedSuccessor, staleOf, takeOverCommand } from "../contracts/advised_successor.ts";
+import { advisedSuccessor, soleHomeRemedy, staleOf, takeOverCommand } from "../contracts/advised_successor.ts";
 import { HOLD_MS, homeCommand, type HomeRule, isDatacenter, successorsOf } from "../contracts/homes.ts";
+import { includes, onlyOf } from "../contracts/residency.ts";
 import { duration } from "../lib/amounts.ts";
 import { Consistency, type Levels } from "../pipeline/consistency.ts";
 
@@ -47,24 +48,25 @@ export function judgeRule(rule: HomeRule, view: RegionView): RuleVerdict {
 
   const condition = view.conditions.get(home);
   if (condition === undefined) {
-    const remedy = `To give them another: ${homeCommand(rule.keys, successorOf(home, rule, view))}`;
-    return { state: "absent", fails: needingHome(view), predicate: "isn't in the cluster", remedy };
+    const remedy = soleHomeRemedy(rule, [...view.conditions.keys()]) ??
+      `To give them another: ${homeCommand(rule.keys, successorOf(home, rule, view))}`;
+    return { state: "absent", fails: needingHome(rule, view), predicate: "isn't in the cluster", remedy };
   }
   if (home === view.own && view.isUnasked && successorsOf(rule).length === 0) {
     const predicate = "has started, and no other datacenter has confirmed that it is still the home";
     const remedy = `If the others are lost: ${takeOverCommand(home, home)}`;
-    return { state: "isolated", fails: needingHome(view), predicate, remedy };
+    return { state: "isolated", fails: needingHome(rule, view), predicate, remedy };
   }
   if (condition === "up") return judgeSuccessors(home, rule, view);
   const canWrite = condition === "no-quorum" && view.levels.write === Consistency.One &&
     successorsOf(rule).length === 0;
-  const fails = needingHome(view).filter((kind) => kind === "reads" || !canWrite);
+  const fails = needingHome(rule, view).filter((kind) => kind === "reads" || !canWrite);
   return { state: condition, fails, predicate: predicates[condition], remedy: remedyForHome(home, rule, view) };
 }
 
-/** Reads at `dc_one` use the local copy. */
-function needingHome({ levels }: RegionView): RuleVerdict["fails"] {
-  return levels.read === Consistency.One ? ["writes"] : ["reads", "writes"];
+/** Reads at `dc_one` use the local copy, if there is one. */
+function needingHome(rule: HomeRule, { levels, own }: RegionView): RuleVerdict["fails"] {
+  return levels.read === Consistency.One && includes(onlyOf(rule), own) ? ["writes"] : ["reads", "writes"];
 }
 function successorOf(lost: string, rule: HomeRule, { conditions, own }: RegionView): string {
   return advisedSuccessor(lost, [...conditions.keys()], rule) ?? own;
@@ -81,7 +83,7 @@ function judgeMove(rule: HomeRule, view: RegionView): RuleVerdict {
   if (ms < HOLD_MS) return { state: "moving", fails: [], ...wait && { predicate: wait } };
 
   const predicate = `began ${duration(ms)} ago${wait ? `, and ${wait}` : ""}`;
-  const stuck = { state: "stuck", fails: needingHome(view), predicate } as const;
+  const stuck = { state: "stuck", fails: needingHome(rule, view), predicate } as const;
   const hasMajority = successorsOf(rule).length > 0 &&
     [home!, ...successorsOf(rule)].filter((name) => isUp(name, view)).length >= 2;
   if (hasMajority) return { ...stuck, remedy: "It ends by itself while two of the rule's three datacenters are up." };
@@ -104,7 +106,7 @@ function judgeSuccessors(home: string, rule: HomeRule, view: RegionView): RuleVe
   if (lost.length > 0 && left.length === 0) {
     return {
       state: "isolated",
-      fails: needingHome(view),
+      fails: needingHome(rule, view),
       predicate: `can't use either of its successors, ${lost.join(" and ")}`,
       remedy: `If they reach each other, they take over by themselves. If both are lost: ${
         takeOverCommand(home, home, rule)
@@ -130,6 +132,8 @@ function judgeSuccessors(home: string, rule: HomeRule, view: RegionView): RuleVe
 function remedyForHome(home: string, rule: HomeRule, view: RegionView): string {
   const [successors, successor] = [successorsOf(rule), successorOf(home, rule, view)];
   const start = view.conditions.get(home) === "unreachable" ? "" : "Start its nodes that are down. ";
+  const soleRemedy = soleHomeRemedy(rule, [...view.conditions.keys()]);
+  if (soleRemedy !== undefined) return start + soleRemedy;
   const failsOver = successors.length > 0 && successors.every((name) => isUp(name, view)) &&
     !staleOf(rule).includes(successor);
   if (failsOver) return `${start}If ${home} is lost, ${successor} takes over by itself within five seconds.`;

@@ -5,6 +5,7 @@ import { addressOf } from "../system/transport.ts";
 import type { VerifyReport } from "../reports/verify_report.ts";
 import type { AdminNode, Topology } from "./admin_node.ts";
 import { badValue, json, OK, okUnless, parseInteger, text } from "./responses.ts";
+import { amount } from "../lib/amounts.ts";
 
 type VerifyingNode = Pick<AdminNode, "verifier" | "topology">;
 
@@ -41,6 +42,12 @@ function describeReport(report: VerifyReport, { nodes }: Topology): VerifyBody {
       examples: examples.map(({ database, key }) => ({ database, key: decode(encodeLatin1(key)) })),
     })),
     different_state: [...report.differentState],
+    exposed: [
+      ...[...report.barredKeys].map(([node, count]) =>
+        `${placeOf(node).node} in ${placeOf(node).datacenter} has ${amount(count, "key")} that it may not store`
+      ),
+      ...report.exposed,
+    ],
     examples: report.examples.map(({ database, key, copies, problem }) => ({
       database,
       key: decode(encodeLatin1(key)),

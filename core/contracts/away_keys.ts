@@ -4,6 +4,7 @@ import type { AwayKeys } from "../effects/replica_datastore.ts";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
 import { describeKeys, type HomeRule, type HomeTable, restricts } from "./homes.ts";
+import { areSameLists, describeOnly, onlyOf } from "./residency.ts";
 
 /** An error names at most this much of a key. */
 const NAMED_BYTES_MAX = 256;
@@ -31,6 +32,14 @@ export function awayKeysBy(table: HomeTable): (datacenter: string, withMerged: b
   };
 }
 
+/** The error for swapping two databases that different datacenters store; undefined for any others. */
+export function swapRefusal(table: HomeTable, databases: readonly number[]): Failure | undefined {
+  const rules = databases.map((database) => table.ofDatabase(database));
+  if (areSameLists(onlyOf(rules[0]), onlyOf(rules[1]))) return undefined;
+  const reason = describeOnly(rules.find((rule) => onlyOf(rule) !== null)!);
+  return new Failure(FailureKind.Keys, "Dynomite", `Databases ${databases.join(" and ")} can't be swapped: ${reason}`);
+}
+
 class AwayKeysOf implements AwayKeys {
   readonly hasMerged: boolean;
   readonly #table: HomeTable;
@@ -46,7 +55,8 @@ class AwayKeysOf implements AwayKeys {
     rule !== undefined && restricts(rule) ? rule.isMoving || rule.home !== this.#datacenter : this.hasMerged;
 
   get isEmpty(): boolean {
-    return !this.hasMerged && !this.#table.rules.some(this.#isAway);
+    return !this.hasMerged &&
+      !this.#table.rules.some((rule) => this.#isAway(rule) || (this.hasDatabaseRule && onlyOf(rule) !== null));
   }
   has(key: Uint8Array, database: number): boolean {
     return database !== LOCKS_DATABASE && this.#isAway(this.#table.ofKey(key, 0, key.length, database));
@@ -57,6 +67,8 @@ class AwayKeysOf implements AwayKeys {
     return this.#refusal(`uses the undeclared key ${name}`, this.#table.ofKey(key, 0, key.length, database));
   }
   refusalWithin(databases: readonly number[] | "all"): Failure | undefined {
+    const swap = databases !== "all" && databases.length === 2 ? swapRefusal(this.#table, databases) : undefined;
+    if (swap !== undefined) return swap;
     const rule = this.#table.within(databases).find(this.#isAway);
     if (rule === undefined) return this.hasMerged ? this.#refusal("would change keys", undefined) : undefined;
     return this.#refusal(`would change ${describeKeys(rule.keys)}`, rule);

@@ -34,12 +34,15 @@ export interface StoredState {
   readonly isComplete: boolean;
   /** `DefinitionHost.applied` */
   readonly applied: Readonly<Record<string, string>>;
+  /** The `KeyStorage.since` of the rules whose barred keys the node has removed (node/homes/purge.ts). */
+  readonly purged?: readonly number[] | undefined;
 }
 export const storedStateSchema: GenericSchema<StoredState> = object({
   users: string(),
   definitions: definitionsSchema,
   isComplete: boolean(),
   applied: record(string(), string()),
+  purged: optional(array(number())),
 });
 
 /** What a protocol needs to keep a datastore's definitions equal to the cluster's. */

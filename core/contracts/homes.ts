@@ -3,7 +3,7 @@
  * The same table has the rules that let all datacenters write keys, and merge them. Rules are definitions in the
  * cluster's state.
  */
-import { array, boolean, nullable, parse, string, tuple, union } from "valibot";
+import { array, boolean, nullable, number, parse, string, tuple, union } from "valibot";
 import { decode, encodeLatin1 } from "../lib/bytes.ts";
 import { shellWord } from "../lib/shell_word.ts";
 import type { Definition } from "./cluster_state.ts";
@@ -47,6 +47,8 @@ export interface HomeRule {
   readonly at: number;
   /** Undefined unless the rule has successors, or is moving away from a rule that had them. */
   readonly failover?: Failover | undefined;
+  /** Undefined if all datacenters store the keys. */
+  readonly storage?: KeyStorage | undefined;
   /**
    * Why the rule counts as moving, although it isn't stored so. `frozen`: a round is about to replace it. `isolated`: its
    * home is here, and reaches neither successor. `unasked`: its home is here, and has heard from no other since its start.
@@ -65,12 +67,26 @@ export interface Failover {
   readonly stale: readonly string[];
 }
 
+/** Which datacenters store the keys of a rule (residency.ts). The lists are sorted, and null stands for all. */
+export interface KeyStorage {
+  readonly only: readonly string[] | null;
+  /** Only during a move that changes the list: the datacenters that had all keys before. */
+  readonly former?: readonly string[] | null | undefined;
+  /** When the list was changed, in Unix ms. */
+  readonly since: number;
+}
+
 /** What an operator asks for. A `home` of null removes the rule. */
 export interface HomeChange extends Pick<HomeRule, "keys" | "home"> {
   /** True if the change may leave out the datacenters that are unreachable. */
   readonly isForced: boolean;
   /** If undefined, a rule that has successors keeps its three datacenters. */
   readonly successors?: readonly string[] | undefined;
+  /**
+   * The datacenters that store the keys, besides the home and its successors; null for all. If undefined, the keys stay
+   * where they are.
+   */
+  readonly only?: readonly string[] | null | undefined;
 }
 /** `former` is the rule's last home: null without one, and undefined if it was moving. */
 export type HomeOutcome =
@@ -91,19 +107,31 @@ const valueSchema = union([
   tuple([nullable(string()), names, boolean()]),
   tuple([string(), nullable(string()), names, names, boolean(), nullable(string()), names]),
 ]);
+const storageSchema = tuple([number(), nullable(names), nullable(names)]);
 
 /**
  * Of two changes with the same time, the greater text wins (precedence.ts). What the end of a move changes is last, so it
  * follows its own beginning, and overtakes no other change.
  */
-export function definitionOf({ keys, home, isMoving, skipped, at, failover }: HomeRule): Definition {
-  const value = failover === undefined
+export function definitionOf({ keys, home, isMoving, skipped, at, failover, storage }: HomeRule): Definition {
+  const fields = failover === undefined
     ? [home, skipped, !isMoving]
     : [failover.by, home, failover.successors, skipped, !isMoving, failover.writer, failover.stale];
+  const { since, only, former = only } = storage ?? {};
+  const value = storage === undefined ? fields : [[since, only, former], ...fields];
   return { kind: HOME, name: ruleNameOf(keys), value: JSON.stringify(value), at, since: 0 };
 }
 export function ruleOf({ name, value, at }: Definition): HomeRule {
-  const [keys, fields] = [keysOfRule(name), parse(valueSchema, JSON.parse(value!))];
+  const all: unknown[] = JSON.parse(value!);
+  if (!Array.isArray(all[0])) return plainRuleOf(keysOfRule(name), all, at);
+  const [[since, only, former], rule] = [parse(storageSchema, all[0]), plainRuleOf(keysOfRule(name), all.slice(1), at)];
+  if (rule.isMoving && JSON.stringify(former) !== JSON.stringify(only)) {
+    return { ...rule, storage: { only, former, since } };
+  }
+  return only === null ? rule : { ...rule, storage: { only, since } };
+}
+function plainRuleOf(keys: HomeKeys, value: unknown, at: number): HomeRule {
+  const fields = parse(valueSchema, value);
   if (fields.length === 3) return { keys, home: fields[0], skipped: fields[1], isMoving: !fields[2], at };
   const [by, home, successors, skipped, hasArrived, writer, stale] = fields;
   return { keys, home, isMoving: !hasArrived, skipped, at, failover: { by, successors, writer, stale } };

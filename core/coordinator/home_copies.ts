@@ -3,7 +3,7 @@
  *
  *     a *mixed* request, which uses merged keys in another datacenter     until that one has the writes of this one
  *     its reply                                                           until this one has its effects
- *     SCAN, KEYS or DBSIZE                                                until this one has the writes of all homes
+ *     SCAN, KEYS or DBSIZE                                                until its datacenter has the writes of all homes
  *
  * Invariant: a client's pending requests are either all mixed and for one datacenter, or none is. So the writes that it
  * has made here precede the barrier of its next mixed request, and its next request here follows their effects.
@@ -15,7 +15,7 @@ import { Failure, FailureKind } from "../pipeline/reply.ts";
 import { Access, KeyList, type Request, Routing } from "../pipeline/request.ts";
 import { awaitArrival } from "./arrival.ts";
 import { ClientBarriers } from "./client_barriers.ts";
-import type { HomeRoutes } from "./home_routes.ts";
+import type { HomeRoutes, Route } from "./home_routes.ts";
 import type { Planner } from "./planner.ts";
 import type { SpanParts } from "./spanning/ranges.ts";
 
@@ -43,7 +43,8 @@ export class HomeCopies {
       order.mixedRoute = route;
       this.#mixed.forget(client);
     }
-    if (route === undefined) return homes.listsKeys(request, client) && this.#awaitsList(request, client, homes);
+    if (homes.listsKeys(request, client)) return this.#awaitsList(request, client, homes);
+    if (route === undefined) return false;
     const logs = this.#logsOf(request, client);
     const begun = isFollowed ? this.#parts.cluster().logs : logs;
     return this.#mixed.awaits(client, logs, begun, (log, end) => void this.send(route, [log]).then(end));
@@ -90,14 +91,18 @@ export class HomeCopies {
   }
 
   #awaitsList(request: Request, client: Client, homes: HomeRoutes): boolean | Failure {
-    const routes = homes.listedRoutesOf(request, client);
-    if (routes instanceof Failure) return routes;
+    const listed = homes.listedRoutesOf(request, client);
+    if (listed instanceof Failure) return listed;
+    const { mixedRoute } = client.replies.order;
+    // A list in another datacenter also needs this one's writes to merged keys.
+    const routes = [...new Set([...listed.homes, ...mixedRoute === undefined ? [] : [undefined]])];
     if (routes.length === 0) return false;
     if (client.replies.count > 0) return true;
     const { router, cluster } = this.#parts;
+    const routerTo = (route: Route) => route === undefined ? router : router.to!(route);
     const outcome = this.#lists.awaits(client, cluster().logs, cluster().logs, async (log, end) => {
       const failures = await Promise.all(
-        routes.map((route) => awaitArrival(this.#parts, router.to!(route), router, [log])),
+        routes.map((route) => awaitArrival(this.#parts, routerTo(route), routerTo(listed.at), [log])),
       );
       const failure = failures.find((failure) => failure !== undefined);
       end(failure && notRun(failure, "lists keys with another home, whose latest writes haven't arrived"));

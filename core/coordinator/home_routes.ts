@@ -3,10 +3,11 @@
  * like this node's own, but sends to the primaries there. So transactions, scripts and blocking commands need no special
  * treatment.
  */
-import { advisedSuccessor, takeOverCommand } from "../contracts/advised_successor.ts";
-import { awayKeysBy } from "../contracts/away_keys.ts";
+import { advisedSuccessor, soleHomeRemedy, takeOverCommand } from "../contracts/advised_successor.ts";
+import { awayKeysBy, swapRefusal } from "../contracts/away_keys.ts";
 import { failsOver } from "../contracts/failover.ts";
 import { describeKeys, homeCommand, type HomeRule, type HomeTable, restricts, ruleNameOf } from "../contracts/homes.ts";
+import { areApart, describeOnly, onlyOf, type Residency, storageIn } from "../contracts/residency.ts";
 import type { KeyName } from "../effects/effect.ts";
 import type { AwayKeys } from "../effects/replica_datastore.ts";
 import {
@@ -20,10 +21,12 @@ import {
 import type { Protocol } from "../frontend/protocol.ts";
 import type { Client } from "../frontend/request_sink.ts";
 import { Consistency } from "../pipeline/consistency.ts";
+import { swappedBy } from "../pipeline/flushes.ts";
 import { Failure, FailureKind } from "../pipeline/reply.ts";
-import { Access, Merge, type Request, Routing, Scope, Span } from "../pipeline/request.ts";
+import { Access, Merge, type Request, Routing, Scope } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
 import { isolated } from "../replication/requests/request_failures.ts";
+import { isKeyList } from "./planner.ts";
 
 export interface HomeRouteParts {
   readonly protocol: Protocol;
@@ -38,6 +41,7 @@ export interface HomeRouteParts {
   levelOf(request: Request, session: Session): Consistency;
   /** The datacenters that a move is waiting for, as far as this node knows. */
   awaitedBy(rule: HomeRule): readonly string[];
+  readonly residency?: Residency | undefined;
   /** Sees each request for keys with a home, which is borrowed, and those that are refused for having two. */
   readonly traffic: { add(request: Request, isDistant: boolean): void; addRefused(homes: TwoHomes): void };
 }
@@ -85,14 +89,24 @@ export class HomeRoutes {
     // WAIT counts the replicas that the client's last write went to.
     if (request.command.awaitsCopies === true) return order.writeRoute;
     const found = this.#find(request, client);
-    const route = this.#routeTo(found, request, client);
+    const route = this.#swapRefusalOf(request, client) ?? this.#routeTo(found, request, client);
     if (found instanceof TwoHomes) this.#parts.traffic.addRefused(found);
     if (route instanceof Failure || !this.usesKeys(request, client)) return route;
     order.route = route;
     order.mixedRoute = this.#isMixed(request, client) ? route : undefined;
-    if (found !== undefined) this.#parts.traffic.add(this.#executed(request, client) ?? request, route !== undefined);
+    if (found !== undefined && (found as HomeRule).storage === undefined) {
+      this.#parts.traffic.add(this.#executed(request, client) ?? request, route !== undefined);
+    }
     if (request.command.access === Access.Write || client.session.localOnly) order.writeRoute = route;
     return route;
+  }
+  #swapRefusalOf(request: Request, client: Client): Failure | undefined {
+    if (this.#parts.residency === undefined || !this.#table.hasDatabaseRule) return undefined;
+    const executed = this.#executed(request, client);
+    const commands = executed ? this.#parts.protocol.extentOf?.(executed)?.commands ?? [] : [request];
+    if (executed === undefined && client.session.localOnly) return undefined;
+    const swaps = commands.map(swappedBy).filter(({ length }) => length === 2);
+    return swaps.map((databases) => swapRefusal(this.#table, databases)).find((refusal) => refusal !== undefined);
   }
   /** Where the request has to run, or why it can't. */
   routeOf(request: Request, client: RoutedClient): Route | Failure {
@@ -146,16 +160,15 @@ export class HomeRoutes {
    * a home is unreachable.
    */
   listsKeys(request: Request, { session }: Pick<Client, "session">): boolean {
-    const { routing, spans, cursorArg } = request.command;
-    if (routing !== Routing.AllNodes || spans !== Span.Keys || session.localOnly) return false;
-    const isList = cursorArg !== undefined || this.#parts.protocol.spanning?.keyLists.kindOf(request) !== undefined;
-    return isList && this.#parts.levelOf(request, session) !== Consistency.One;
+    return !session.localOnly && isKeyList(request, this.#parts.protocol) &&
+      this.#parts.levelOf(request, session) !== Consistency.One;
   }
-  /** The other homes whose writes such a request needs in this datacenter. None if it runs at the home. */
-  listedRoutesOf(request: Request, client: Client): readonly string[] | Failure {
-    if (this.#find(request, client) !== undefined) return [];
+  /** Where such a request runs, and the other homes whose writes it needs there. */
+  listedRoutesOf(request: Request, client: Client): { at: Route; homes: readonly Route[] } | Failure {
+    const at = this.routeOf(request, client);
+    if (at instanceof Failure) return at;
     const routes = this.#routesTo(this.#table.within([client.session.database]), request, client);
-    return routes instanceof Failure ? routes : routes.filter((route) => route !== undefined);
+    return routes instanceof Failure ? routes : { at, homes: routes.filter((route) => route !== at) };
   }
   #routesTo(rules: readonly HomeRule[], request: Request, client: Client): readonly Route[] | Failure {
     const sorted = rules.toSorted((a, b) => a.home! < b.home! ? -1 : 1);
@@ -219,18 +232,33 @@ export class HomeRoutes {
     this.#usesMerged = false;
     if (used === undefined || request.scope !== Scope.Ring) return undefined;
     used.database = session.database;
-    // The copy of a datacenter that has evicted keys is incomplete.
-    if (this.listsKeys(request, client) && this.#parts.hasEvicted()) {
+    const listed = this.listsKeys(request, client) ? this.#findCompleteCopy(session.database) : undefined;
+    if (listed !== undefined) {
       this.#usesMerged = this.#table.hasMerged;
-      return this.#table.within([session.database]).reduce<RequestHome>(joinHomes, undefined);
+      return listed;
     }
     const found = this.#finder.find(used, this.#table);
-    this.#usesMerged = this.#finder.usesMerged;
+    const { usesMerged, failing } = this.#finder;
+    this.#usesMerged = usesMerged;
+    const mayLeak = failing !== undefined && !(found instanceof TwoHomes) && used.command.access === Access.Write;
+    if (mayLeak && !found!.isMoving && areApart(found!, failing)) return new TwoHomes(found!, failing);
     if (used === request || watchedKeys?.keys === undefined) return found;
     const watched = watchedKeys.keys.map((key) => this.#table.ofName(key));
     // A transaction that watches keys can't be sent elsewhere after its script has met a key.
     this.#usesMerged ||= watched.includes(undefined) || (this.#finder.hasScript && this.#table.hasMerged);
     return watched.reduce<RequestHome>(joinHomes, found);
+  }
+  /** The home that can list all keys; undefined if this datacenter can. Its copy lacks evicted and barred keys. */
+  #findCompleteCopy(database: number): RequestHome {
+    const { residency, datacenter, hasEvicted } = this.#parts;
+    if (hasEvicted()) return this.#table.within([database]).reduce<RequestHome>(joinHomes, undefined);
+    const confined = residency?.table.within([database]).filter(({ storage }) => storage !== undefined) ?? [];
+    const lacking = (name: string) => confined.find((rule) => storageIn(rule, name) !== "stores");
+    const rule = lacking(datacenter());
+    if (rule === undefined) return undefined;
+    const complete = confined.find(({ home }) => lacking(home!) === undefined);
+    const found = complete ?? (rule.isMoving ? rule : new TwoHomes(rule, lacking(rule.home!)!));
+    return found instanceof TwoHomes ? found : this.latestOf(found);
   }
   #executed(request: Request, { session }: Pick<Client, "session">): Request | undefined {
     return this.#parts.protocol.transactions?.executedBy(request, session);
@@ -259,9 +287,10 @@ export class HomeRoutes {
   #unreachable(rule: HomeRule, state: "down" | "absent"): Failure {
     const [keys, home] = [rule.keys, rule.home!];
     const successor = advisedSuccessor(home, this.#parts.datacenters(), rule) ?? this.#parts.datacenter();
-    const [problem, remedy] = state === "down"
+    const [problem, usual] = state === "down"
       ? ["is unreachable", `If ${home} is lost: ${takeOverCommand(home, successor, rule)}`]
       : ["isn't in the cluster", `To give them another: ${homeCommand(keys, successor)}`];
+    const remedy = soleHomeRemedy(rule, this.#parts.datacenters()) ?? usual;
     const text = `Datacenter ${home}, the home of ${
       describeKeys(keys)
     }, ${problem}; the request was not executed. ${remedy}`;
@@ -276,6 +305,10 @@ function unasked({ keys, home }: HomeRule): Failure {
 }
 
 function twoHomes({ first, second }: TwoHomes): Failure {
+  if (first.home === second.home && onlyOf(first) !== null) {
+    const reason = `${describeOnly(first)}, but ${describeKeys(second.keys)} have successors`;
+    return new Failure(FailureKind.Keys, "Dynomite", `The request was not executed: ${reason}, and it uses both`);
+  }
   const homes = [first, second].map(({ keys, home }) => `${home} for ${describeKeys(keys)}`).join(", and ");
   return new Failure(
     FailureKind.Keys,

@@ -55,6 +55,8 @@ export const CommandKind = {
   /** These two give a new home the keys that it has evicted (replica/eviction/moving_keys.ts). */
   ListMoving: 13,
   FetchMoving: 14,
+  /** Deletes the next keys that are barred from this datacenter (node/homes/purge.ts). */
+  Purge: 15,
 } as const;
 export type CommandKind = typeof CommandKind[keyof typeof CommandKind];
 

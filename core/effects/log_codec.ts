@@ -61,7 +61,7 @@ export const logBase: Codec<LogBase> = {
   read: (input) => ({ version: entryIds.read(input), timestamp: integer.read(input) }),
 };
 
-const commandKind = choice<CommandKind>(CommandKind.FetchMoving);
+const commandKind = choice<CommandKind>(CommandKind.Purge);
 export const keyName: Codec<KeyName> = struct<KeyName>({ database: integer, key: latin1 });
 const keyNames = list(keyName);
 const plainWatch = struct<Omit<WatchedKeys, "byLog">>({ keys: keyNames, since: entryId, changedReply: byteString });

@@ -10,6 +10,11 @@ export function amount(number: number, noun: string): string {
   return `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
 }
 
+/** `ap, eu and us`. */
+export function listOf(items: readonly string[]): string {
+  return new Intl.ListFormat("en-GB").format(items);
+}
+
 /** The two largest units: `3 d 4 h`, `12 s`, `0.3 s`. */
 export function duration(milliseconds: number): string {
   const seconds = milliseconds / 1000;

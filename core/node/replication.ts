@@ -10,6 +10,7 @@ import { LogLink } from "../net/log_link.ts";
 import type { Peers } from "../net/peers.ts";
 import type { NodeOptions, NodeParts } from "./options.ts";
 import type { KeySampler } from "../replication/replica/base/log_node.ts";
+import type { Residency } from "../contracts/residency.ts";
 import { logSizes } from "../replication/cluster/log_sizes.ts";
 import type { ClusterMapManager } from "../replication/membership/cluster_map_manager.ts";
 import type { StateReceiver } from "../replication/membership/log_peers.ts";
@@ -47,6 +48,7 @@ const READ_WAIT_MS = 100;
 const OUTAGE_TIMEOUTS = 2;
 
 export interface ReplicationOwner {
+  readonly homes: { readonly residency: Residency | undefined };
   readonly peers: Peers;
   readonly partitioner: Partitioner;
   readonly map: ClusterMapManager;
@@ -159,6 +161,7 @@ export function createReplication(
     repair: (rule) => owner.verifier.repair(rule),
     areRepaired: () => owner.repairs.held.areRepaired,
     restingDatacenters: () => owner.settings.state?.isComplete ? owner.resting.all : undefined,
+    listWith: (datacenter) => owner.homes.residency?.listWith(datacenter) ?? [],
     onMayDiffer: (reason, cause) => owner.autoRepair.request(reason, cause),
     pendingRepair: () => owner.autoRepair.pendingCause,
     movePrivateCopies: () => owner.verifier.movePrivateCopies(),

@@ -42,7 +42,7 @@ export interface KeyChangesNode {
   readonly pubsub: { readonly announcer: Announcer };
   readonly clock: Clock;
   readonly rackData: Pick<RackData, "isCurrent">;
-  /** True if clients can read keys at their home that this datacenter has evicted, and so sees no changes of. */
+  /** True if clients can read keys at their home that this datacenter lacks, and so sees no changes of. */
   readonly mayLackCopies: boolean;
   /** This node and the others. */
   readonly coordinator: { readonly cluster: { readonly replicas: readonly Replica[] } };

@@ -135,6 +135,8 @@ const ruleRow = looseObject({
   /** During a move, the new home. Null if the keys are merged, and while the rule is being removed. */
   home: nullable(string()),
   successors: array(string()),
+  /** The datacenters that store the keys. Absent without `--only`. */
+  only: optional(array(string())),
   /** See `RuleVerdict` in admin/rule_state.ts. */
   state: string(),
   /** "reads" and "writes", if they fail for the clients of the node that responded. */
@@ -259,6 +261,8 @@ export const homesBody = looseObject({
     /** The datacenters that take over, and those that can't until they have caught up. Absent without `--then`. */
     successors: optional(array(string())),
     stale: optional(array(string())),
+    /** The datacenters that store the keys. Absent without `--only`. */
+    only: optional(array(string())),
     moving: boolean(),
     /** The datacenters that a forced change has left out. */
     skipped: array(string()),
@@ -370,6 +374,8 @@ export const verifyBody = looseObject({
   missing_nodes: array(looseObject({ ...location, node: string(), reason: string() })),
   /** The settings, users, function libraries and search indexes that differ. */
   different_state: optional(array(string())),
+  /** The nodes that may have keys which `--only` bars from their datacenter, one line each. */
+  exposed: optional(array(string())),
   /** Orphaned keys, by node. */
   stray_keys: optional(array(looseObject({
     ...location,

@@ -22,6 +22,10 @@ export interface VerifyReport {
   readonly examples: readonly DifferentKey[];
   /** The settings, users and definitions that differ between nodes, one line each. */
   readonly differentState: readonly string[];
+  /** By node: how many keys it has that a rule bars from its datacenter. */
+  readonly barredKeys: ReadonlyMap<number, number>;
+  /** The nodes whose logs or files may have such keys, one line each. */
+  readonly exposed: readonly string[];
 }
 
 export interface OrphanedKeys {

@@ -96,6 +96,8 @@ export class SlowLog {
   onSlowReply:
     | ((durationUs: number, command: Command, text: RequestText, client: string, clientName: string) => boolean)
     | undefined;
+  /** Set while this datacenter may not store some keys. Returns what an entry may have of a command. */
+  redact: ((args: readonly Uint8Array[]) => readonly Uint8Array[]) | undefined;
   readonly #protocol: LoggedCommands;
   readonly #clock: Clock;
   readonly #tick: { readonly now: number };
@@ -153,7 +155,8 @@ export class SlowLog {
     const [first, second] = args.slice(0, 2).map((arg) => decode(arg).toLowerCase());
     const find = (wanted?: string) => this.#protocol.commands.find(({ name }) => name === wanted);
     this.#count(find(`${first}|${second}`) ?? find(first), durationUs);
-    return Object.assign(this.#append(durationUs, time), { args, client: "", clientName: "" }).id;
+    const shown = this.redact?.(args) ?? args;
+    return Object.assign(this.#append(durationUs, time), { args: shown, client: "", clientName: "" }).id;
   }
   /** Does nothing if the entry has been removed. */
   setClient(id: number, client: string, clientName: string): void {
@@ -179,6 +182,9 @@ export class SlowLog {
       if (end - start > entry.text.length) entry.text = new Uint8Array(end - start);
       copyBytes(bytes, start, end, entry.text, 0);
     }
+    if (this.redact === undefined) return;
+    entry.args = this.redact(this.#argsOf(entry).map((arg) => arg.slice()));
+    entry.text.fill(0);
   }
   #count(command: Command | undefined, durationUs: number): void {
     this.totals.add(durationUs);

@@ -75,6 +75,10 @@ export interface VerificationParts {
   learnersOf(name: KeyName): readonly number[];
   /** Leaves out the copies of the datacenters that may have evicted the key. */
   withoutEvicted?(name: KeyName, copies: readonly Copy[]): readonly Copy[];
+  /** True if a rule bars the key from the node's datacenter. */
+  isBarred?(node: number, name: KeyName): boolean;
+  /** Describes the nodes whose logs or files may have such keys. */
+  findExposed?(): Promise<readonly string[]>;
   readonly repair: Pick<Repair, "isSafe" | "run">;
   /** For a repair without a log. */
   readonly holds?: WriteHolds | undefined;
@@ -97,6 +101,9 @@ export class Verification {
   readonly #orphans = new Map<number, OrphanedKeys>();
   readonly #examples: DifferentKey[] = [];
   #differentState: readonly string[] = [];
+  /** By node. */
+  readonly #barredKeys = new Map<number, number>();
+  #exposed: readonly string[] = [];
   readonly #suspects: Suspect[] = [];
   readonly #pacer = new Pacer(0);
   /** Keys in the next request. It follows the sizes of the values that were read last. */
@@ -128,6 +135,8 @@ export class Verification {
       orphans: this.#orphans,
       examples: this.#examples,
       differentState: this.#differentState,
+      barredKeys: this.#barredKeys,
+      exposed: this.#exposed,
     };
   }
 
@@ -140,6 +149,7 @@ export class Verification {
       else await Promise.all(nodes.map((node) => this.#scan(node)));
       while (this.#suspects.length > 0) await this.#compareAgain();
       await this.#compareState();
+      this.#exposed = await this.#parts.findExposed?.() ?? [];
       // Keys may have moved during the last step.
       this.#check();
       this.#state = "finished";
@@ -244,13 +254,19 @@ export class Verification {
   /** Compares keys that `node` has. Returns their cost for the rate limit, in keys. */
   async #compare(node: number, names: readonly KeyName[]): Promise<number> {
     this.#counts.scannedKeys += names.length;
-    const groups = Map.groupBy(names, (name) => this.#parts.ownersOf(name).join());
+    const allowed = names.filter((name) => !this.#parts.isBarred?.(node, name));
+    const barredCount = names.length - allowed.length;
+    if (barredCount > 0) this.#barredKeys.set(node, barredCount + (this.#barredKeys.get(node) ?? 0));
+    const groups = Map.groupBy(allowed, (name) => this.#ownersOf(name).join());
     const costs = await Promise.all([...groups.values()].map((group) => this.#compareGroup(node, group)));
     return costs.reduce((sum, cost) => sum + cost, 0);
   }
+  #ownersOf(name: KeyName): readonly number[] {
+    return this.#parts.ownersOf(name).filter((node) => !this.#parts.isBarred?.(node, name));
+  }
   /** Compares keys that have the same owners. A key that an earlier owner also has is left to that owner's scan. */
   async #compareGroup(node: number, names: readonly KeyName[]): Promise<number> {
-    const owners = this.#parts.ownersOf(names[0]!);
+    const owners = this.#ownersOf(names[0]!);
     if (!owners.includes(node)) {
       this.#addStrays(node, names);
       return 0;
@@ -287,7 +303,7 @@ export class Verification {
     const { copies } = this.#parts;
     let bytesMax = 0;
     const byNode = await Promise.all(
-      this.#parts.ownersOf(names[0]!).map(async (node) => {
+      this.#ownersOf(names[0]!).map(async (node) => {
         let bytes = 0;
         const pay = (part: number) => {
           bytes += part;

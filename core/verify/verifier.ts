@@ -51,6 +51,10 @@ export interface VerifierParts {
   readonly state?: VerificationParts["state"];
   /** True if the datacenter may have evicted the key, and others may still have it. */
   mayLack(datacenter: string, name: KeyName): boolean;
+  /** True if a rule bars the key from the datacenter. */
+  isBarred(datacenter: string, name: KeyName): boolean;
+  /** Describes the nodes whose logs or files may have such keys. */
+  findExposed(): Promise<readonly string[]>;
   cluster(): ClusterView;
   /** See `findKeyCodec`. */
   keyCodec(): KeyCodec | string;
@@ -114,6 +118,8 @@ export class Verifier {
       // A fill skips the keys of other shards, which doesn't make them orphans.
       learnersOf: (name) => isFill ? shardOf(name).nearest : shardOf(name).learners ?? [],
       withoutEvicted: (name, found) => withoutEvicted(name, found, this.#parts),
+      isBarred: barredBy(this.#parts),
+      findExposed: this.#parts.findExposed,
       repair,
       holds: holdsWrites ? leaderless.holdWrites() : undefined,
       state: rule === "majority" ? this.#parts.state : undefined,
@@ -234,6 +240,10 @@ export function withoutEvicted(
   return [...Map.groupBy(copies, ({ node }) => nodes[node]!.datacenter)].flatMap(([datacenter, own]) =>
     own.every(({ digest }) => digest === undefined) && mayLack(datacenter, name) ? [] : own
   );
+}
+
+export function barredBy(parts: Pick<VerifierParts, "cluster" | "isBarred">): VerificationParts["isBarred"] {
+  return (node, name) => parts.isBarred(parts.cluster().topology.nodes[node]!.datacenter, name);
 }
 
 export function replicaSetOf(

@@ -24,7 +24,7 @@ function describeRegion({ name, self, state, nodes, nodes_up, round_trip_ms, lin
 
 const columns: readonly Column<RuleRow>[] = [
   { title: "KEYS", cell: ({ keys }) => truncate(keys, KEYS_WIDTH) },
-  { title: "HOME", cell: ({ home }) => home ?? "-" },
+  { title: "HOME", cell: ({ home, only }) => (home ?? "-") + (only ? ` (only in ${only.join(", ")})` : "") },
   { title: "SUCCESSORS", cell: ({ successors }) => successors.join(", ") || "-" },
   { title: "STATE", cell: ({ state }) => state },
 ];

@@ -49,7 +49,7 @@ export const verify: Command<{ repair: true; rate: number; json: true }> = {
       else console.log(describeResult(body).join("\n"));
       if (body.state === "stopped") throw new AdminError(`stopped: ${body.problem ?? "by an operator"}`);
       const isEqual = body.different_keys === body.repaired_keys && !body.different_state?.length;
-      return isEqual && body.missing_nodes.length === 0 ? 0 : 1;
+      return isEqual && body.missing_nodes.length === 0 && !body.exposed?.length ? 0 : 1;
     } finally {
       interrupt[Symbol.dispose]();
     }
@@ -80,6 +80,7 @@ export function describeResult(body: VerifyBody): string[] {
   ];
   if (body.changing_keys > 0) lines.push(`${amount(body.changing_keys, "key")} changed too often to be compared`);
   for (const line of body.different_state ?? []) lines.push(`nodes differ in the ${printable(line)}`);
+  lines.push(...(body.exposed ?? []).map(printable));
   for (const { node, datacenter, rack, reason } of body.missing_nodes) {
     lines.push(`not compared: ${node} in ${datacenter}/${rack}: ${reason}`);
   }

@@ -44,7 +44,9 @@ function stateOf(rule: SavedRule | undefined): string {
   if (rule === undefined) return "no rule";
   return rule.home === MERGED
     ? "merged"
-    : `home ${rule.home}${rule.successors ? ` then ${rule.successors.join(",")}` : ""}`;
+    : `home ${rule.home}${rule.successors ? ` then ${rule.successors.join(",")}` : ""}${
+      rule.only ? ` only in ${rule.only.join(",")}` : ""
+    }`;
 }
 
 export function planRules(saved: readonly SavedRule[], cluster: RulesTarget, choice: RulesChoice): RulesPlan {
@@ -57,13 +59,20 @@ export function planRules(saved: readonly SavedRule[], cluster: RulesTarget, cho
   const [changes, conflicts, notes]: [SavedRule[], string[], string[]] = [[], [], []];
   for (const rule of saved) {
     const home = rule.home === MERGED || isDatacenter(rule.home) ? rule.home : replacementOf(rule.home);
-    const missing = [rule.home, ...rule.successors ?? []].filter((name) => name !== MERGED && !isDatacenter(name));
-    const [current, restored] = [own.get(rule.name), missing.length === 0 ? rule : { name: rule.name, home }];
+    const missing = [...new Set([rule.home, ...rule.successors ?? [], ...rule.only ?? []])]
+      .filter((name) => name !== MERGED && !isDatacenter(name));
+    const only = rule.only && [...new Set([home, ...rule.only.filter(isDatacenter)])].sort();
+    const [current, restored] = [
+      own.get(rule.name),
+      missing.length === 0 ? rule : { name: rule.name, home, ...only && { only } },
+    ];
     if (stateOf(current) === stateOf(rule)) continue;
     const difference = `  ${keysOf(rule)}: ${stateOf(rule)} in the backup, ${stateOf(current)} in the cluster`;
-    const needsChoice = current !== undefined || (home === MERGED && choice.isInUse);
-    // A restore takes no successors away.
-    const isKept = stateOf(current) === stateOf(restored) || (current?.home === home && !restored.successors);
+    const leavesList = rule.only?.includes(home) === false;
+    const needsChoice = current !== undefined || (home === MERGED && choice.isInUse) || leavesList;
+    // A restore takes no successors away, and lifts no --only.
+    const isKept = stateOf(current) === stateOf(restored) ||
+      (current?.home === home && !restored.successors && !restored.only) || (!!current?.only && !restored.only);
     if (isKept || choice.winner === "cluster") notes.push(`${difference}; not restored`);
     else if (needsChoice && choice.winner === undefined) conflicts.push(difference);
     else {
@@ -110,16 +119,18 @@ export async function prepareRules(
     throw new TransferError([title, ...conflicts.map(printable), "add --rules backup or --rules cluster"].join("\n"));
   }
   for (const line of notes.length > 0 ? [title, ...notes] : []) progress.print(printable(line));
+  // Rules without --only would otherwise take it from those that the restore has just set.
+  const isException = saved.some(({ only }) => only) && !rules.some(({ only }) => only);
   return async () => {
     for (const [i, rule] of changes.entries()) {
-      const refusal = await setRule(rule, admin);
+      const refusal = await setRule(rule, isException, admin);
       if (refusal === undefined) continue;
       const problem = printable(`can't restore the rule for ${keysOf(rule)}: ${refusal}`);
       if (datacenters.length > 1) throw new TransferError(`${problem}\n--rules cluster restores only the keys`);
       // One datacenter serves all keys exactly, whatever its rules. Some such clusters can't store a home.
       progress.print(`${problem}\nBefore you add a datacenter, run:`);
-      for (const { name, home } of changes.slice(i)) {
-        progress.print(printable(`  ${homeCommand(keysOfRule(name), home)}`));
+      for (const { name, home, only } of changes.slice(i)) {
+        progress.print(printable(`  ${homeCommand(keysOfRule(name), home)}${only ? " --only" : ""}`));
       }
       return;
     }
@@ -128,7 +139,11 @@ export async function prepareRules(
 }
 
 /** Returns the reason if the node refuses. */
-async function setRule({ name, home, successors }: SavedRule, admin: Admin): Promise<string | undefined> {
+async function setRule(
+  { name, home, successors, only }: SavedRule,
+  isException: boolean,
+  admin: Admin,
+): Promise<string | undefined> {
   const keys = keysOfRule(name);
   const query = new URLSearchParams({
     ...keys.type === "prefix" && { prefix: textOfPrefix(keys.prefix) },
@@ -136,6 +151,7 @@ async function setRule({ name, home, successors }: SavedRule, admin: Admin): Pro
     ...keys.type === "all" && { all: "" },
     ...home !== MERGED && { datacenter: home },
     ...successors && { then: successors.join(",") },
+    ...only ? { only: only.join(",") } : isException && { everywhere: "" },
   });
   try {
     await admin.getObject(`/homes/${home === MERGED ? "merge" : "set"}?${query}`, homeChangeBody);

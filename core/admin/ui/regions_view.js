@@ -130,8 +130,8 @@ function createRule({ keys }) {
  * @param {HTMLElement} at
  * @param {RuleRow} rule
  */
-function showRule(at, { home, successors, state, failing, text }) {
-  setText(part(at, "home"), home ?? NONE);
+function showRule(at, { home, successors, only, state, failing, text }) {
+  setText(part(at, "home"), (home ?? NONE) + (only ? ` (only in ${only.join(", ")})` : ""));
   setText(part(at, "successors"), successors.join(", ") || NONE);
   showState(at, state, failing.length > 0 ? "bad" : undefined);
   setText(part(at, "summary"), failing.length > 0 ? `${failing.join(" and ")} fail: ${text}` : text ?? "");

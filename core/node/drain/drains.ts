@@ -27,6 +27,7 @@ import type { HomeMoves } from "../homes/home_moves.ts";
 import type { ClusterState } from "../settings/cluster_state.ts";
 import { namesOf, partnersOf, refusalOf, type Region, targetOf } from "./plan.ts";
 import type { Resting } from "./resting.ts";
+import { describeOnly } from "../../contracts/residency.ts";
 
 /** A request waits this long for progress, and then says what it waits for. It is also the lag that an undo accepts. */
 const WAIT_MS = 5_000;
@@ -106,9 +107,13 @@ export class Drains {
     const { datacenter, to, isForced } = request;
     const { homes: { rules }, eventLog } = this.#node;
     const partners = partnersOf(datacenter, regions);
-    const own = rules.filter(({ home }) => home === datacenter).slice(0, MOVES_AT_ONCE);
-    if (own.length > 0) {
-      const changes = own.map((rule) => ({ keys: rule.keys, home: to ?? targetOf(rule, partners), isForced }));
+    const own = rules.filter(({ home }) => home === datacenter);
+    const staying = own.filter((rule) => targetOf(rule, partners) === undefined);
+    const outage = staying.map((rule) => `${describeOnly(rule)}, so their requests fail while ${datacenter} is off`);
+    if (outage.length > 0 && !isForced) return { failure: `${outage.join("; ")}. --force accepts that` };
+    if (own.length > staying.length) {
+      const changes = own.filter((rule) => !staying.includes(rule)).slice(0, MOVES_AT_ONCE)
+        .map((rule) => ({ keys: rule.keys, home: targetOf(rule, partners, to)!, isForced }));
       const moved = changes.map(({ keys, home }) => [ruleNameOf(keys), home] as const);
       this.#record(datacenter, { moved: [...new Map([...this.#restOf(datacenter).moved, ...moved])] });
       return await this.#move(changes, client);
@@ -122,7 +127,7 @@ export class Drains {
     if (!this.#restOf(datacenter).isResting) {
       this.#record(datacenter, { isResting: true });
       eventLog.record("settings", `drained ${datacenter}`, client);
-      return { lines: [`${datacenter} is resting: /readyz fails on its nodes`], waiting: "" };
+      return { lines: [`${datacenter} is resting: /readyz fails on its nodes`, ...outage], waiting: "" };
     }
     return await this.#awaitDrained(request, regions);
   }

@@ -1,5 +1,6 @@
 /** Pure functions that decide whether a datacenter may be drained, and where its homes go. */
 import { type HomeRule, successorsOf } from "../../contracts/homes.ts";
+import { includes, onlyOf } from "../../contracts/residency.ts";
 import type { DrainRequest } from "../../contracts/resting.ts";
 
 /** A datacenter with replicas, as the node that runs the command sees it. */
@@ -38,10 +39,14 @@ export function partnersOf(datacenter: string, regions: readonly Region[]): read
   return regions.filter(({ name, isResting, isReachable }) => name !== datacenter && !isResting && isReachable);
 }
 
-/** The default new home of a rule: its first successor among `partners`, or else the one with the most nodes. */
-export function targetOf(rule: HomeRule, partners: readonly Region[]): string {
-  const successor = successorsOf(rule).find((successor) => partners.some(({ name }) => name === successor));
-  return successor ?? partners.toSorted((a, b) => b.nodeCount - a.nodeCount || (a.name < b.name ? -1 : 1))[0]!.name;
+/**
+ * The new home of a rule among `partners`: `to`, or else its first successor, or else the one with the most nodes.
+ * Undefined if none stores its keys.
+ */
+export function targetOf(rule: HomeRule, partners: readonly Region[], to?: string): string | undefined {
+  const names = partners.toSorted((a, b) => b.nodeCount - a.nodeCount || (a.name < b.name ? -1 : 1))
+    .map(({ name }) => name).filter((name) => includes(onlyOf(rule), name));
+  return [to, ...successorsOf(rule), ...names].find((name) => name !== undefined && names.includes(name));
 }
 
 export function namesOf(regions: readonly Region[], separator = " and "): string {

@@ -41,7 +41,7 @@ export interface FailoverNode extends FencingNode {
   readonly settings: {
     readonly state: Pick<ClusterState, "isSettled" | "nodes" | "ask" | "putHome" | "latest" | "hasEvicted"> | undefined;
   };
-  readonly homes: Pick<Homes, "rules" | "freeze" | "hasGapsSince">;
+  readonly homes: Pick<Homes, "rules" | "freeze" | "hasGapsSince" | "residency">;
   readonly eventLog: EventRecorder;
 }
 export type RoundOutcome = { readonly skipped: readonly string[] } | { readonly failure: string };
@@ -227,7 +227,8 @@ export class Failovers {
       datacenters: participants,
       receivers: heals ? participants : participants.filter(isClean),
       awaitsConflicts: heals,
-      wants: ({ epoch }: EntryId) => heals || writers.includes(datacenterOf(epoch)),
+      wants: (id: EntryId, from: string) =>
+        (heals || writers.includes(datacenterOf(id.epoch))) && this.#passesOn(from, id),
     };
     const [behind, unstored] = await Promise.all([
       this.#arrive(plan, heals ? participants : targets, isCurrent),
@@ -248,10 +249,18 @@ export class Failovers {
     }
     return undefined;
   }
+  /** False if the datacenter has the entry without the keys that are barred from it. It then relays it to no successor. */
+  #passesOn(datacenter: string, { epoch }: EntryId): boolean {
+    const [{ residency }, { datacenters }] = [this.#node.homes, this.#fences];
+    const origin = datacenters[datacenterOf(epoch)]!;
+    const receivers = this.#rules.flatMap(groupOf).filter((name) => name !== origin);
+    return receivers.every((name) => residency?.mayRelay(datacenter, origin, name, datacenters) ?? true);
+  }
   /** Before a round that heals, so that the keys aren't closed while a long backlog arrives. */
   async #haveCaughtUp(datacenters: readonly string[]): Promise<boolean> {
     const isCurrent = () => !this.#isClosed && !datacenters.some((name) => this.#fences.seemsLost(name));
-    const plan = { datacenters, receivers: datacenters, awaitsConflicts: true, ignoresLocks: true, wants: () => true };
+    const wants = (id: EntryId, from: string) => this.#passesOn(from, id);
+    const plan = { datacenters, receivers: datacenters, awaitsConflicts: true, ignoresLocks: true, wants };
     if (await this.#arrive(plan, datacenters, isCurrent) === undefined) return false;
     const reports = await Promise.all(datacenters.map((name) => this.#while(isCurrent, this.#fences.fenceAll(name))));
     return reports.every((all) => all?.every(({ needsRepair, isEmptied }) => !needsRepair && !isEmptied));

@@ -19,7 +19,7 @@ export interface FencingPlan {
   /** True if the keys aren't closed yet, so that transactions come and go. */
   readonly ignoresLocks?: boolean;
   /** Chooses the goal among all entries that a datacenter has. By default, it is each one's own. */
-  wants?(id: EntryId): boolean;
+  wants?(id: EntryId, from: string): boolean;
 }
 
 export type Fencing =
@@ -48,10 +48,11 @@ export function afterRound(
     report === undefined || (report.hasLocks && !plan.ignoresLocks) || (report.hasConflicts && plan.awaitsConflicts);
   const busy = [...reports.keys()].filter((name) => isBusy(reports.get(name)));
   if (busy.length > 0) return { stage: "closing", awaited: busy };
-  const goalOf = ({ own, merged }: FenceReport) => plan.wants ? [...own, ...merged].filter(plan.wants) : own;
+  const goalOf = ({ own, merged }: FenceReport, from: string) =>
+    plan.wants ? [...own, ...merged].filter((id) => plan.wants!(id, from)) : own;
   const goal = state.stage === "arriving"
     ? state.goal
-    : new Map([...reports].map(([name, one]) => [name, goalOf(one!)]));
+    : new Map([...reports].map(([name, one]) => [name, goalOf(one!, name)]));
   const awaited = plan.receivers.filter((name) => {
     const report = reports.get(name);
     const version = new VersionVector(report && [...report.own, ...report.merged]);

@@ -11,9 +11,11 @@ import {
   keysOfRule,
   ruleNameOf,
 } from "../../contracts/homes.ts";
+import { Residency } from "../../contracts/residency.ts";
 import type { Coordinator } from "../../coordinator/coordinator.ts";
 import { type HomeRouteParts, HomeRoutes } from "../../coordinator/home_routes.ts";
 import type { Planner } from "../../coordinator/planner.ts";
+import { lacksCopyBy } from "../../frontend/home_finder.ts";
 import type { Protocol } from "../../frontend/protocol.ts";
 import type { RequestGate } from "../../frontend/request_gate.ts";
 import type { Client } from "../../frontend/request_sink.ts";
@@ -21,6 +23,7 @@ import { amount } from "../../lib/amounts.ts";
 import { HomeChecks } from "../../replication/control/home_checks.ts";
 import type { Replication } from "../../replication/replication.ts";
 import type { EventRecorder } from "../../reports/insight.ts";
+import type { SlowLog } from "../../stats/slow_log.ts";
 import { type Clock, sleep } from "../../system/clock.ts";
 import type { Logger } from "../../system/logger.ts";
 
@@ -42,6 +45,7 @@ export interface HomesNode {
   readonly ring: { moveBlocked(): void };
   readonly clients: { list(): readonly Pick<Client, "replies" | "watchedKeys">[] };
   readonly eventLog: EventRecorder;
+  readonly metrics: { readonly slowLog: Pick<SlowLog, "redact"> };
   readonly settings: {
     readonly state:
       | {
@@ -55,9 +59,11 @@ export interface HomesNode {
   readonly homeMoves: { awaitedBy(rule: HomeRule): readonly string[]; isIsolated(rule: HomeRule): boolean };
 }
 
+type HomePlanner = Pick<Planner, "levelOf" | "needsGuard" | "lacksCopy">;
+
 export class Homes {
   readonly #node: HomesNode;
-  readonly #planner: Pick<Planner, "levelOf" | "needsGuard">;
+  readonly #planner: HomePlanner;
   /** By name, with the removed ones that haven't been dropped yet. */
   #rules: ReadonlyMap<string, HomeRule> = new Map();
   #definitions: readonly Definition[] = [];
@@ -71,10 +77,12 @@ export class Homes {
   readonly #heldSince = new Map<string, number>();
   /** What this node's clients follow. */
   table: HomeTable = new HomeTable([]);
+  /** Undefined while all datacenters store all keys. */
+  residency: Residency | undefined;
   #logged: HomeTable | undefined;
   readonly #lateWrites = new Map<string, { count: number; at: number }>();
 
-  constructor(node: HomesNode, planner: Pick<Planner, "levelOf" | "needsGuard">) {
+  constructor(node: HomesNode, planner: HomePlanner) {
     this.#node = node;
     this.#planner = planner;
   }
@@ -101,6 +109,11 @@ export class Homes {
     const table = new HomeTable([...new Map([...this.#rules, ...this.#closed]).values()]);
     const datacenter = () => logs.routing.datacenter;
     const parts = { protocol, datacenter, onLateWrite: this.#onLateWrite, markGaps: this.#markGaps };
+    const [residency, own] = [this.residency = Residency.of(table), this.#node.topology.local.datacenter];
+    this.#planner.lacksCopy = residency && lacksCopyBy(residency, protocol, () => [datacenter(), own]);
+    this.#node.metrics.slowLog.redact = residency?.has(own, "barred")
+      ? (args) => residency.redact(args, own)
+      : undefined;
     logs.useHomes(!table.hasHomes ? undefined : new HomeChecks(table, parts));
     this.#route();
   }
@@ -214,6 +227,7 @@ export class Homes {
       hasEvicted: () => this.#node.settings.state!.hasEvicted(logs.routing.datacenter),
       levelOf: (request, session) => this.#planner.levelOf(request, session),
       awaitedBy: (rule) => homeMoves.awaitedBy(rule),
+      residency: this.residency,
       traffic: this.#node.homeTraffic,
     });
     this.#planner.needsGuard = routes && ((request) => routes.mayMeetAwayKey(request, logs.router.allAreEmbedded()));

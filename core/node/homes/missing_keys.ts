@@ -1,7 +1,7 @@
 /**
- * Gives a new home the moving keys that it has evicted, and that another datacenter still has. It runs after the fence,
- * when no client can change them. From the close on, the new home's evictions of these keys apply to all datacenters,
- * so it ends up with every key that exists anywhere.
+ * Gives a new home the moving keys that it has evicted, and that another datacenter still has. A datacenter from which
+ * they were barred gets all. It runs after the fence, when no client can change them. From the close on, the new home's
+ * evictions of these keys apply to all datacenters, so it ends up with every key that exists anywhere.
  */
 import { type HomeRule, MERGED } from "../../contracts/homes.ts";
 import type { ClientCommand } from "../../effects/effect.ts";
@@ -12,6 +12,7 @@ import {
   readMovingKeys,
 } from "../../replication/replica/eviction/moving_keys.ts";
 import { type Clock, sleep } from "../../system/clock.ts";
+import { type Storage, storageIn } from "../../contracts/residency.ts";
 
 const PAUSE_MS = 20;
 
@@ -28,12 +29,13 @@ export interface FetchParts {
 }
 
 /** Does that for one log. Resolves with false if the move or the log has ended meanwhile. */
-export async function fetchMissingKeys({ home }: HomeRule, parts: FetchParts): Promise<boolean> {
-  const { datacenters, hasEvicted } = parts;
+export async function fetchMissingKeys(rule: HomeRule, parts: FetchParts): Promise<boolean> {
+  const [{ home }, { datacenters, hasEvicted }] = [rule, parts];
+  const having = (storage: Storage) => datacenters.filter((name) => storageIn(rule, name) === storage);
   // The keys of a removed rule go to the homes of the less specific rules.
-  const homes = home === null ? datacenters : home === MERGED ? [] : [home];
-  for (const target of homes.filter(hasEvicted)) {
-    for (const source of datacenters.filter((name) => name !== target)) {
+  const homes = home === null ? having("stores") : home === MERGED ? [] : [home];
+  for (const target of new Set([...homes.filter(hasEvicted), ...having("fetches")])) {
+    for (const source of having("stores").filter((name) => name !== target)) {
       if (!await fetchFrom(source, target, parts)) return false;
     }
   }

@@ -7,6 +7,7 @@ export interface Wish {
   readonly keys: HomeKeys;
   readonly home: string | null;
   readonly successors: readonly string[];
+  readonly storage?: HomeRule["storage"];
 }
 
 export interface RoundFacts {
@@ -45,7 +46,8 @@ export function planRound(facts: RoundFacts): readonly HomeRule[] | { readonly f
     const isBehind = successors.length > 0 && home !== writer && stale.includes(home!);
     if (isBehind && !heals) return { failure: `${home} hasn't caught up with ${writer}` };
     const failover = { by, successors, writer, stale: stale.filter((name) => name !== writer) };
-    planned.push({ keys: rule.keys, home, isMoving: true, skipped, at, failover });
+    const { storage } = isWished ? wish : rule;
+    planned.push({ keys: rule.keys, home, isMoving: true, skipped, at, failover, ...storage && { storage } });
   }
   return planned;
 }

@@ -13,7 +13,7 @@ import {
 
 /** The successors that the rule will have. Without `--then`, its keys keep the three datacenters that they have. */
 export function chooseSuccessors(
-  { keys, home, successors }: HomeChange,
+  { keys, home, successors, only }: HomeChange,
   rules: readonly HomeRule[],
 ): readonly string[] | { readonly failure: string } {
   if (!isDatacenter(home) || successors?.length === 0) return [];
@@ -21,6 +21,12 @@ export function chooseSuccessors(
   if (successors === undefined) {
     const rule = governing(keys, rules).find(hasSuccessors);
     if (rule === undefined) return [];
+    // The successors would store the keys, too.
+    if (only && !groupOf(rule).every((name) => name === home || only.includes(name))) {
+      if (ruleNameOf(rule.keys) !== ruleNameOf(keys)) return [];
+      const then = after(home, groupOf(rule)).join(",");
+      return { failure: `${describeKeys(keys)} fail over among ${listOf(rule)}; add --then none or --then ${then}` };
+    }
     if (groupOf(rule).includes(home)) return after(home, groupOf(rule));
     return {
       failure: `${describeKeys(keys)} fail over among ${listOf(rule)}, but not ${home}. To give that up: ${
@@ -65,7 +71,7 @@ export function canLeaveOut(skipped: readonly string[], keys: HomeKeys, rules: r
 }
 
 /** The rules that now apply to the keys for which a rule of this name would. Undefined stands for none. */
-function governing(keys: HomeKeys, rules: readonly HomeRule[]): readonly (HomeRule | undefined)[] {
+export function governing(keys: HomeKeys, rules: readonly HomeRule[]): readonly (HomeRule | undefined)[] {
   const own = rules.find((rule) => ruleNameOf(rule.keys) === ruleNameOf(keys));
   const all = rules.find((rule) => rule.keys.type === "all");
   if (own !== undefined || keys.type !== "prefix") return [own ?? all];

@@ -9,6 +9,7 @@
 import { createHash } from "node:crypto";
 import type { DataStore } from "../../contracts/datastore.ts";
 import type { ExecutionTimer } from "../../contracts/engine_host.ts";
+import type { Residency } from "../../contracts/residency.ts";
 import type { SlowLogCodec } from "../../frontend/protocol.ts";
 import { describeClient } from "../../pipeline/flushes.ts";
 import { type Command, readText, type Request, type RequestText } from "../../pipeline/request.ts";
@@ -34,6 +35,7 @@ export interface TimedNode {
   readonly startedAt: number;
   readonly metrics: { readonly slowLog: SlowLog };
   readonly dataStore: DataStore;
+  readonly homes?: { readonly residency: Residency | undefined };
 }
 
 interface SlowExecution extends Stall {
@@ -75,12 +77,13 @@ export class SlowCommands implements ExecutionTimer {
     this.#add(this.#codec.argsOf(request), durationUs, this.#node.clock.wall());
   }
   #add(args: readonly Uint8Array[], durationUs: number, time: number): void {
-    const { metrics: { slowLog }, clock } = this.#node;
+    const { metrics: { slowLog }, clock, homes } = this.#node;
     const execution = {
       id: durationUs >= this.#thresholdUs ? slowLog.addExecution(durationUs, args, time) : undefined,
       time,
       durationUs,
-      command: this.#codec.summarize(args),
+      // All datacenters log the event of a stall.
+      command: this.#codec.summarize(homes?.residency?.redact(args) ?? args),
       signatures: this.#signaturesOf(args, this.#server !== undefined),
       matchedBy: Infinity,
     };

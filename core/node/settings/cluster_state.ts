@@ -111,6 +111,8 @@ export interface StateParts {
 }
 
 export class ClusterState implements StateChanges, EvictionMarks {
+  /** See `StoredState.purged`. */
+  purged: readonly number[];
   readonly #parts: StateParts;
   readonly #definitions = new Definitions();
   readonly #applied: Map<string, string>;
@@ -139,6 +141,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
     this.#stage = stored === undefined ? "unused" : stored.isComplete ? "voting" : "learning";
     this.#definitions.merge(stored?.definitions ?? []);
     this.#applied = new Map(Object.entries(stored?.applied ?? {}));
+    this.purged = stored?.purged ?? [];
     this.#calls = new StateCalls({ links, clock, answer: (call, peer) => this.#answer(call, peer) });
     this.#turns = new Turns({ links, clock, id, calls: this.#calls, state: this });
     const { settings: { users }, isChangingHome } = parts;
@@ -186,7 +189,8 @@ export class ClusterState implements StateChanges, EvictionMarks {
   get stored(): StoredState | undefined {
     const { isComplete } = this;
     const [users, definitions] = [this.#parts.settings.users.changes, this.#definitions.all];
-    return this.isActive ? { users, definitions, isComplete, applied: Object.fromEntries(this.#applied) } : undefined;
+    const [applied, purged] = [Object.fromEntries(this.#applied), this.purged.length > 0 && { purged: this.purged }];
+    return this.isActive ? { users, definitions, isComplete, applied, ...purged } : undefined;
   }
 
   /** To be called at the start, when the configured users are loaded, and before any peer is connected. */
@@ -196,7 +200,8 @@ export class ClusterState implements StateChanges, EvictionMarks {
     this.#useHomes();
   }
   /** Merges the state in the cluster map. A server may return that after peers have connected. */
-  adopt({ definitions, applied, isComplete }: StoredState): void {
+  adopt({ definitions, applied, isComplete, purged = this.purged }: StoredState): void {
+    this.purged = purged;
     if (this.#stage !== "voting") this.#stage = isComplete ? "voting" : "learning";
     for (const [label, note] of Object.entries(applied)) this.#applied.set(label, note);
     this.#mergeDefinitions(definitions);

@@ -56,18 +56,21 @@ export type HomeCall =
     readonly name: string;
     readonly home: string | null;
     readonly successors?: readonly string[] | undefined;
+    readonly only?: readonly string[] | null | undefined;
     readonly isForced: boolean;
     readonly client: string;
   }
   | { readonly type: "drain"; readonly name: string; readonly at: number }
   /** The callee agrees if it knows that its datacenter wasn't replaced while it was down (node/homes/start_check.ts). */
   | { readonly type: "asked" }
+  /** The answer has a problem if the callee may still have keys that are barred from it (node/homes/purge.ts). */
+  | { readonly type: "purged" }
   | FailoverCall;
 /** The callee agrees if the datacenter seems lost to it, or if it is running a round (node/homes/failovers.ts). */
 export type FailoverCall = { readonly type: "lost"; readonly datacenter: string } | { readonly type: "running" };
 
 export function isHomeCall(call: Call): call is HomeCall {
-  return ["home", "drain", "asked", "lost", "running"].includes(call.type);
+  return ["home", "drain", "asked", "purged", "lost", "running"].includes(call.type);
 }
 
 export interface Answer {
@@ -79,6 +82,7 @@ export interface Answer {
   readonly activity?: Activity | undefined;
   readonly found?: Readonly<Record<string, string>> | undefined;
   readonly home?: HomeOutcome | undefined;
+  readonly problem?: string | undefined;
   /** The deleted users that the callee can do without. */
   readonly droppable?: readonly string[] | undefined;
 }
@@ -104,11 +108,13 @@ const call = variant("type", [
     name: string(),
     home: nullable(string()),
     successors: optional(array(string())),
+    only: optional(nullable(array(string()))),
     isForced: boolean(),
     client: string(),
   }),
   object({ type: literal("drain"), name: string(), at: number() }),
   object({ type: literal("asked") }),
+  object({ type: literal("purged") }),
   object({ type: literal("lost"), datacenter: string() }),
   object({ type: literal("running") }),
 ]);
@@ -123,6 +129,7 @@ const answer = object({
   })),
   found: optional(record(string(), string())),
   droppable: optional(array(string())),
+  problem: optional(string()),
   home: optional(union([
     object({ failure: string() }),
     object({ former: optional(nullable(string())), skipped: array(string()) }),

@@ -12,8 +12,9 @@ import {
   type Watchdog,
   type WatchdogSettings,
 } from "../../contracts/request_guard.ts";
+import type { Residency } from "../../contracts/residency.ts";
 import { LOCKS_DATABASE } from "../../effects/locks.ts";
-import { encodeLatin1 } from "../../lib/bytes.ts";
+import { decodeLatin1, encodeLatin1 } from "../../lib/bytes.ts";
 import type { Failure } from "../../pipeline/reply.ts";
 import type { Request } from "../../pipeline/request.ts";
 import type { EventRecorder } from "../../reports/insight.ts";
@@ -42,6 +43,7 @@ export interface GuardParts {
   readonly events: EventRecorder;
   readonly slowLog: Pick<SlowLog, "thresholdUs" | "addExecution" | "setClient">;
   readonly watchdog: Watchdog;
+  readonly homes?: { readonly residency: Residency | undefined };
 }
 
 /** A request that a server hasn't answered. */
@@ -150,17 +152,15 @@ export class StallGuard implements RequestGuard {
     }
   }
   #record({ report, reportedAt }: Suspect, now: number): void {
-    const { events, slowLog, clock } = this.#parts;
+    const { events, slowLog, clock, homes } = this.#parts;
     const { subject, address, client, ms, state } = report;
-    const text = `refuses ${describeSubject(subject)}, which has ${verbOf(report)} ${address}`;
+    const words = subject.map((word) => encodeLatin1(word));
+    const shown = homes?.residency?.redact(words).map((word) => decodeLatin1(word)) ?? subject;
+    const text = `refuses ${describeSubject(shown)}, which has ${verbOf(report)} ${address}`;
     events.record("stall", text, client || undefined);
     if (slowLog.thresholdUs === Infinity) return;
     const durationUs = 1000 * (state === "running" ? ms + now - reportedAt : ms);
-    slowLog.setClient(
-      slowLog.addExecution(durationUs, subject.map((word) => encodeLatin1(word)), clock.wall()),
-      client,
-      "",
-    );
+    slowLog.setClient(slowLog.addExecution(durationUs, words, clock.wall()), client, "");
   }
   close(): void {
     this.leave();

@@ -15,6 +15,8 @@ export interface LogReplicaSet {
   readonly replicas: readonly number[];
   /** Peers that follow the log because the shard is moving to them. They don't vote, and never become primary. */
   readonly learners?: readonly number[];
+  /** The datacenters of those learners that are the first nodes of their own. */
+  readonly guests?: readonly string[];
   /** The number of this datacenter: its index among all that have replicas, by name. */
   readonly datacenter: number;
   /** The replicas in the other datacenters. */

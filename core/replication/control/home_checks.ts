@@ -2,6 +2,7 @@
 import { awayKeysBy } from "../../contracts/away_keys.ts";
 import { writerOf } from "../../contracts/failover.ts";
 import { type HomeRule, HomeTable } from "../../contracts/homes.ts";
+import { Residency } from "../../contracts/residency.ts";
 import type { ClientCommand, KeyName } from "../../effects/effect.ts";
 import type { Entry } from "../../effects/log_entry.ts";
 import { ANY_KEY, type AwayKeys } from "../../effects/replica_datastore.ts";
@@ -26,6 +27,7 @@ export class HomeChecks implements HomeHost {
   readonly mergesKeys: boolean;
   readonly isUnasked: boolean;
   readonly failover: FailoverChecks | undefined;
+  readonly residency: Residency | undefined;
   readonly #table: HomeTable;
   /** The rules after the running moves. */
   readonly #next: HomeTable;
@@ -36,6 +38,7 @@ export class HomeChecks implements HomeHost {
 
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
+    this.residency = Residency.of(table);
     this.coversAllKeys = !table.hasMerged &&
       table.rules.every((rule) => !rule.isMoving || masterIn(rule) !== undefined);
     this.mergesKeys = !this.coversAllKeys || table.rules.some((rule) => masterIn(rule) === undefined);

@@ -35,7 +35,13 @@ export class LocalEviction implements EvictionHost {
     return this.#parts.marks?.isSettled === true && this.#parts.isAllowed();
   }
   get hasEvicted(): boolean {
+    return this.#isMarked || this.#parts.homes()?.residency?.has(this.#parts.datacenter(), "fetches") === true;
+  }
+  get #isMarked(): boolean {
     return this.#parts.marks?.hasEvicted(this.#parts.datacenter()) === true;
+  }
+  get ownDatacenter(): string {
+    return this.#parts.ownDatacenter();
   }
   get isGuest(): boolean {
     return this.#parts.datacenter() !== this.#parts.ownDatacenter();
@@ -44,7 +50,10 @@ export class LocalEviction implements EvictionHost {
     return this.#parts.homes()?.mergesKeys ?? true;
   }
   mayLack(key: KeyName): boolean {
-    return this.hasEvicted && key.database !== LOCKS_DATABASE && this.#parts.homes()?.masterOf(key) !== "here";
+    if (!this.hasEvicted || key.database === LOCKS_DATABASE) return false;
+    const homes = this.#parts.homes();
+    return homes?.residency?.of(key, this.#parts.datacenter()) === "fetches" ||
+      (this.#isMarked && homes?.masterOf(key) !== "here");
   }
   mayBeEvicted({ database, keys, bytes }: Effect): boolean {
     const key = { database, key: keys[0]! };

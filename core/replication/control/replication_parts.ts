@@ -93,7 +93,10 @@ export interface ReplicationParts extends
     | "connect"
     | "onHandshake"
   >,
-  Pick<ReconfiguratorParts, "repair" | "areRepaired" | "restingDatacenters" | "markWrites" | "movePrivateCopies"> {
+  Pick<
+    ReconfiguratorParts,
+    "repair" | "areRepaired" | "restingDatacenters" | "listWith" | "markWrites" | "movePrivateCopies"
+  > {
   /** The node has reported that it has replication logs. */
   reportsLogs(node: TopologyNode): boolean;
   /** Called when replicas may differ in unknown keys, so that a full repair is needed. */

@@ -45,6 +45,7 @@ import { Follower } from "./follower/follower.ts";
 import { Witnesses } from "./follower/witnesses.ts";
 import { DiskRoom } from "./primary/disk_room.ts";
 import { Primary } from "./primary/primary.ts";
+import { forGuest, GuestValues } from "./residency/guests.ts";
 
 /** A datastore that was full counts as full for this long, in units of `primaryTimeout`. */
 const FULL_TIMEOUTS = 5;
@@ -90,6 +91,7 @@ export class LogReplica implements SharedReplica {
    * repairs that.
    */
   #mayLackEvents: boolean;
+  readonly #guestValues = new GuestValues(this);
 
   constructor(
     node: LogNode,
@@ -167,6 +169,7 @@ export class LogReplica implements SharedReplica {
   /** Called at the end of each tick in which something happened. */
   flush(): void {
     if (this.isPrimary) this.memory?.evictor.flush();
+    if (this.isPrimary && this.replicaSet.guests !== undefined) this.#guestValues.flush();
     this.room.update();
     this.#flushIsDue = false;
     this.reads.retry();
@@ -330,7 +333,7 @@ export class LogReplica implements SharedReplica {
   receive(from: number, message: Message): void {
     switch (message.type) {
       case "append":
-        return this.follower.onAppend(from, message);
+        return this.follower.onAppend(from, forGuest(this, message));
       case "rejoin":
         return this.follower.onRejoin(from, message.epoch);
       case "shared":
@@ -354,7 +357,7 @@ export class LogReplica implements SharedReplica {
         return this.datastore.whenAnswered(() => this.catchUp.onJoin(from, message));
       case "catchup":
         this.catchUp.checkCatchup(from, message);
-        return this.datastore.whenAnswered(() => this.catchUp.onCatchup(from, message));
+        return this.datastore.whenAnswered(() => this.catchUp.onCatchup(from, forGuest(this, message)));
       case "evict":
         return this.memory?.evictor.request(from, message);
       case "sample":
@@ -364,7 +367,7 @@ export class LogReplica implements SharedReplica {
       case "wanted":
         return this.primary.followers.onWanted(from, message.number, message.indexes);
       case "copy":
-        return this.datastore.inOrder(() => this.catchUp.onCopy(from, message));
+        return this.datastore.inOrder(() => this.catchUp.onCopy(from, forGuest(this, message)));
     }
   }
 }

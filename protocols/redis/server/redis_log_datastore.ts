@@ -16,6 +16,7 @@ import type {
   KeyRange,
   LogDatastore,
   ReplicaDatastore,
+  Rewrite,
 } from "../../../core/effects/replica_datastore.ts";
 import type { Credentials } from "../../../core/frontend/protocol.ts";
 import type { SessionEnd, UpstreamParts } from "../../../core/net/upstream_options.ts";
@@ -36,6 +37,7 @@ import { OwnTransactions } from "./own_transactions.ts";
 import { RecentOverwrites } from "./recent_overwrites.ts";
 import { RedisReplica, type RedisReplicaParts } from "./redis_replica.ts";
 import { ServerMapStore } from "./server_map_store.ts";
+import { ServerRewrite } from "./server_rewrite.ts";
 import { isRefusal, reasonOf, ServerRights } from "./server_rights.ts";
 import { ServerSyncs } from "./server_syncs.ts";
 import { WriteLink, type WriteLinkOptions, type WriteLinkOwner } from "./write_link.ts";
@@ -305,6 +307,11 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const replica = new RedisReplica({ ...this.#options, ...this.#parts, ...own }, range);
     this.#replicas.set(range.replicaSet, replica);
     return replica;
+  }
+  rewrite(): Rewrite {
+    this.journal.writtenKeys.clear();
+    for (const replicaSet of this.#replicas.keys()) this.journal.logChanged(replicaSet);
+    return new ServerRewrite((command) => this.#ask(command));
   }
   /** Always succeeds: a server's writes are never rolled back. */
   commit(): boolean {

@@ -47,6 +47,15 @@ export class WrittenKeys {
     }
   }
 
+  /** Empties all pages. */
+  clear(): void {
+    const empty = new ByteWriter();
+    integer.write(this.#number, empty);
+    for (let page = 0; page < Math.min(PAGES, this.#number + 1); page++) this.changed.set(-1 - page, empty);
+    this.#page = undefined;
+    this.stored.clear();
+  }
+
   /** Adds the keys of the entry at `offset`. */
   add(replicaSet: number, bytes: Uint8Array, offset: number): void {
     const effects = this.#effects;

@@ -6,6 +6,7 @@ export interface EvictionHost {
   readonly hasEvicted: boolean;
   /** True while this node's datacenter has no replicas yet, so that its own are learners in another one's logs. */
   readonly isGuest: boolean;
+  readonly ownDatacenter: string;
   /** False if every key has a home, so that this datacenter's clients can't write one that it lacks. */
   readonly mergesKeys: boolean;
   /** True if the key may be missing here although it exists elsewhere. */

@@ -1,6 +1,7 @@
 /** What the logs of a node know of the homes of keys (docs/internals/homes.md). */
 import type { EntryVerdict } from "../../../contracts/failover.ts";
 import type { HomeRule } from "../../../contracts/homes.ts";
+import type { Residency } from "../../../contracts/residency.ts";
 import type { ClientCommand, KeyName } from "../../../effects/effect.ts";
 import type { EffectList } from "../../../effects/effect_list.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
@@ -9,6 +10,8 @@ import type { AwayKeys } from "../../../effects/replica_datastore.ts";
 export interface HomeHost {
   /** Undefined if no rule has successors. */
   readonly failover?: FailoverHost | undefined;
+  /** Undefined if all datacenters store all keys. */
+  readonly residency?: Residency | undefined;
   /** True if this datacenter has yet to ask the others whether it still is the home of any keys. */
   readonly isUnasked?: boolean;
   /** What a datacenter may not use; by default, this node's. */

@@ -51,7 +51,7 @@ export class Shipment extends Receipt {
   sent = 0;
   /** Those of other datacenters were sent up to this position, unless the remote log had them. */
   forwarded = 0;
-  /** Epochs of a third datacenter that can't be forwarded, because this log is missing some of their entries. */
+  /** Epochs of a third datacenter that can't be forwarded, because this log lacks some of their entries or keys. */
   readonly gaps = new Set<number>();
   /** By third datacenter: when the remote log last got an entry of it from elsewhere. */
   readonly suppliedAt = new Map<number, number>();

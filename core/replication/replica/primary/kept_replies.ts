@@ -10,7 +10,7 @@ import { Reply } from "../../../pipeline/reply.ts";
 import type { LogSizes } from "../../cluster/log_sizes.ts";
 
 /** No datastore's reply and no `Answer` begins with this byte. */
-const DROPPED_BYTES = Uint8Array.of(255);
+export const DROPPED_BYTES: Uint8Array = Uint8Array.of(255);
 const DROPPED = Reply.of(DROPPED_BYTES);
 /** A reply up to this size is always kept. */
 export const SMALL_REPLY_BYTES = 64 * 1024;

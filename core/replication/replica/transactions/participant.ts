@@ -97,6 +97,7 @@ const WITHOUT_KEYS: ReadonlySet<CommandKind> = new Set([
   CommandKind.Discard,
   CommandKind.ListMoving,
   CommandKind.FetchMoving,
+  CommandKind.Purge,
 ]);
 const REFUSED: Outcome = { type: "refused" };
 const UNKNOWN: Outcome = { type: "unknown" };

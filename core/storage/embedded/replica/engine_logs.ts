@@ -14,6 +14,7 @@ import type {
   KeyPage,
   KeyRange,
   ReplicaDatastore,
+  Rewrite,
 } from "../../../effects/replica_datastore.ts";
 import type { EmbeddedReplicas, ReplicaHost } from "../embedded_datastore.ts";
 import { ExpiryMode } from "../expiry.ts";
@@ -21,6 +22,7 @@ import { EngineMemory } from "./engine_memory.ts";
 import { discardParts } from "./engine_parts.ts";
 import { removeRange, scanKeys } from "./engine_replica.ts";
 import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
+import { messageOf } from "../../../system/logger.ts";
 
 /** The protocol-independent part of the engine's `LogDatastore`. Each protocol has a subclass. */
 export abstract class EngineLogs implements EmbeddedReplicas {
@@ -100,6 +102,19 @@ export abstract class EngineLogs implements EmbeddedReplicas {
   }
   get isFreeingKeys(): boolean {
     return this.#parts.engine.datasets.some(({ removal }) => removal.needsSweep);
+  }
+
+  rewrite(): Rewrite | undefined {
+    const { file } = this.#parts.engine;
+    const last = file?.segments.lastNumber ?? 0;
+    const advance = () => {
+      if (file!.segments.firstNumber > last) return undefined;
+      const { problem } = file!.condition;
+      if (problem !== undefined || file!.condition.isFull) return "its disk is full or fails";
+      if (file!.compactionPauseMs === undefined) file!.compact();
+      return "it is writing its data file anew";
+    };
+    return file && { advance: () => Promise.try(advance).catch(messageOf) };
   }
 
   /** See `ExpectingDatastore` in replication/control/replication_parts.ts. */
