@@ -315,7 +315,7 @@ export function marksExpired(kind: EffectKind, element: string): boolean {
  * it. Merging doesn't see it (replication/replica/eviction/evicted_keys.ts).
  */
 export const EVICTED = "evicted";
-/** The first element of an `Exact` effect that requests a snapshot (replication/replica/datacenters/ranks.ts). */
+/** The first element of an `Exact` effect that requests a snapshot (replication/log/ranks.ts). */
 export const SNAPSHOT_REQUEST = "?";
 /** The element of an operation that is only the last part of a value (replication/replica/datacenters/large_snapshots.ts). */
 export const STAGED = "~";

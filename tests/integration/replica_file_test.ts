@@ -4,7 +4,7 @@ import { continuesKey, type Effect } from "../../core/effects/effect.ts";
 import { entry } from "../../core/effects/entry_codec.ts";
 import { BinaryReader } from "../../core/lib/binary_codec.ts";
 import { decode } from "../../core/lib/bytes.ts";
-import { isRequest, Rank, readRequest, readSnapshot } from "../../core/replication/replica/datacenters/ranks.ts";
+import { isRequest, Rank, readRequest, readSnapshot } from "../../core/replication/log/ranks.ts";
 import { FORMAT_VERSION } from "../../core/storage/embedded/file/segment_format.ts";
 import { TestPosition } from "../support/log_position.ts";
 import { TestReplica } from "../support/replica.ts";

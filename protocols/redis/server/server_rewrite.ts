@@ -36,7 +36,11 @@ export class ServerRewrite implements Rewrite {
     if (BUSY.test(info)) return WRITING;
     const [last, next] = [files[this.#begunCount - 1], files[this.#begunCount]];
     if (last?.exists.test(info) && last.hasFailed.test(info)) throw new Error(`${last.command} has failed`);
-    if (next === undefined) return void await this.#run("SLOWLOG", "RESET");
+    if (next === undefined) {
+      const slowEntries = await this.#ask(commandOf("SLOWLOG", "LEN"));
+      if (slowEntries.kind !== ReplyKind.Error) await this.#run("SLOWLOG", "RESET");
+      return undefined;
+    }
     if (next.exists.test(info)) await this.#run(next.command);
     this.#begunCount++;
     return WRITING;

@@ -54,8 +54,14 @@ export class OutageWorld extends Regions<ViolationKind> {
 
   /** Returns false if the write was refused because the backlog is full. */
   async write(region: string, ...command: Command): Promise<boolean> {
-    using client = (await this.pick(this.in(region).filter(({ node }) => node !== undefined)).connect())!;
-    const reply = await client.call(...command);
+    const machine = this.pick(this.in(region).filter(({ node }) => node !== undefined));
+    using client = (await machine.connect())!;
+    let reply = await client.call(...command);
+    // A home whose only node has restarted during the cut needs the command that its error names.
+    if (this.in(region).length === 1 && /confirmed that it is still the home/.test(describeReply(reply))) {
+      await paste(machine, describeReply(reply));
+      reply = await client.call(...command);
+    }
     if (!isFailure(reply)) return true;
     if (/backlog .* is full; the request was not executed/.test(describeReply(reply))) return false;
     this.report("needless-refusal", `${region}> ${command.join(" ").slice(0, 40)}: ${describeReply(reply)}`);

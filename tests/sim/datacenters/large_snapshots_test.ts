@@ -1,7 +1,7 @@
 /** A large collection is settled in parts, whatever happens meanwhile. */
 import { assert, assertEquals, assertLess } from "@std/assert";
 import { isStaged } from "../../../core/effects/effect_list.ts";
-import { partIndexOf } from "../../../core/replication/replica/datacenters/ranks.ts";
+import { partIndexOf } from "../../../core/replication/log/ranks.ts";
 import { racks, SimCluster } from "../../support/sim_cluster.ts";
 
 const FIELDS = 3000;

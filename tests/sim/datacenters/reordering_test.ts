@@ -2,7 +2,7 @@
 import { assert, assertEquals } from "@std/assert";
 import { isSnapshot } from "../../../core/effects/effect.ts";
 import { PRODUCER_MS } from "../../../core/replication/replica/datacenters/append_orders.ts";
-import { isRequest } from "../../../core/replication/replica/datacenters/ranks.ts";
+import { isRequest } from "../../../core/replication/log/ranks.ts";
 import { testOrdered } from "../../support/ordered_cluster.ts";
 import { racks, SimCluster } from "../../support/sim_cluster.ts";
 

@@ -4,8 +4,8 @@ import { describe, faults, generate, invariants, modes, stores } from "./plan.ts
 import { simulate } from "./simulate.ts";
 
 const HELP = `
-  --mode MODE      planned (default): planned moves; forced: also forced ones; failover: rules with successors;
-                   stretched: one datacenter, no homes
+  --mode MODE      planned (default): planned moves; confined: also with --only; forced: also forced ones;
+                   failover: rules with successors; stretched: one datacenter, no homes
   --store KIND     use only this datastore: ${stores.join(", ")}
   --fault KIND     inject only this fault; several with commas, or "all": ${faults.join(", ")}
   --trace          print the requests, moves, faults and logs

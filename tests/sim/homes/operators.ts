@@ -14,21 +14,31 @@ export class Operators {
   }
 
   /** Returns undefined if the node is down, or dies meanwhile. */
-  async move(machine: Machine, rule: string, home: string | null, isForced = false): Promise<HomeOutcome | undefined> {
+  async move(
+    machine: Machine,
+    rule: string,
+    home: string | null,
+    isForced = false,
+    only?: readonly string[] | null,
+  ): Promise<HomeOutcome | undefined> {
     const [world, { process }] = [this.#world, machine];
     if (machine.node === undefined || process!.isBlocked) return undefined;
-    const command = `${machine}$ home ${rule} ${home ?? "--undo"}${isForced ? " --force" : ""}`;
+    const command = `${machine}$ home ${rule} ${home ?? "--undo"}${isForced ? " --force" : ""}` +
+      (only === undefined ? "" : only === null ? " --everywhere" : ` --only ${only}`);
     world.trace(command);
     for (const { node } of world.plan.skipsDrain ? world.members : []) {
       if (node) node.homes.drain = () => Promise.resolve();
     }
     let outcome: HomeOutcome | undefined;
-    world.spawn(world.home(machine, rule, home, isForced).then((result) => void (outcome = result)));
+    world.spawn(world.home(machine, rule, home, isForced, undefined, only).then((result) => void (outcome = result)));
     await world.until(() => outcome !== undefined || process!.hasEnded, Infinity, 20);
     world.trace(`${command}: ${JSON.stringify(outcome)}`);
     if (outcome === undefined) return undefined;
     if (!("failure" in outcome)) world.count(outcome.skipped.length > 0 ? "forced moves" : "moves");
-    else if (isCalm(world.plan) && !/overtaken|there is no rule/.test(outcome.failure)) {
+    else if (
+      isCalm(world.plan) &&
+      !/overtaken|there is no rule|stored only in|--only has|no datacenter stores/.test(outcome.failure)
+    ) {
       world.report("needless-failure", `${command}: ${outcome.failure}`);
     }
     return outcome;
@@ -75,6 +85,23 @@ export class Operators {
     return target;
   }
 
+  async #liftAll(machine: Machine): Promise<void> {
+    const world = this.#world;
+    const problems = () => world.members.flatMap(({ node }) => node!.purge.problem ?? []);
+    if (!await world.until(() => problems().length === 0, END_MS)) world.report("stuck", problems().join());
+    for (const { node } of world.members) {
+      const { keys } = await node!.dataStore.logDatastore!.scanKeys(undefined, 100_000);
+      const barred = keys.filter((key) => node!.homes.residency?.of(key, node!.options.datacenter) === "barred");
+      if (barred.length > 0) world.report("exposed", `${node!.options.datacenter} has ${JSON.stringify(barred)}`);
+    }
+    for (const { keys, home } of machine.node!.homes.rules.filter(({ storage }) => storage !== undefined)) {
+      const outcome = await this.move(machine, ruleNameOf(keys), home, false, null);
+      if (outcome === undefined || "failure" in outcome) {
+        world.report("stuck", `--everywhere: ${JSON.stringify(outcome)}`);
+      }
+    }
+  }
+
   /** To be called after the faults. Waits until all moves have ended, and then removes all homes. */
   async finish(): Promise<void> {
     const world = this.#world;
@@ -92,6 +119,7 @@ export class Operators {
       world.regions.every((name) => name === node!.logs.routing.datacenter || node!.logs.stateOf(name) === "up");
     if (!await world.until(() => world.members.every(isLinked), END_MS)) world.report("stuck", "a link stays down");
     const machine = world.pick(world.members);
+    if (world.plan.mode === "confined") await this.#liftAll(machine);
     await Promise.all(
       machine.node!.homes.rules.filter(restricts).map(async ({ keys }) => {
         const outcome = await this.move(machine, ruleNameOf(keys), null);

@@ -14,12 +14,16 @@ export const invariants = {
   "slow-failover": "a stretched datacenter serves all keys within 2 seconds of losing a region",
   "half-done": "a transaction over several shards is whole or absent",
   "slow-takeover": "a successor serves all keys within 5 seconds of the loss of their home",
+  "exposed": "after the faults, no datacenter has a key that is barred from it",
   "crash": "a node throws no uncaught error",
 } as const;
 export type ViolationKind = keyof typeof invariants;
 
-/** In "failover", the rules have successors. "stretched" has no homes: the regions are the racks of one datacenter. */
-export const modes = ["planned", "forced", "failover", "stretched"] as const;
+/**
+ * In "confined", moves also change where the keys are stored. In "failover", the rules have successors. "stretched" has
+ * no homes: the regions are the racks of one datacenter.
+ */
+export const modes = ["planned", "confined", "forced", "failover", "stretched"] as const;
 export const stores = ["file", "redis", "memcached"] as const;
 export const faults = ["cut", "partial-cut", "lag", "stall", "kill", "freeze", "outage", "skew", "growth"] as const;
 export type Fault = typeof faults[number];
@@ -54,6 +58,7 @@ const threeRegions = [...Array<number[]>(6).fill([1, 1, 1]), [1, 3, 1], [1, 3, 1
 /** The forced mode takes the order of its writes for that of their timestamps, so it has no skew. */
 const possibleFaults: Record<Plan["mode"], readonly Fault[]> = {
   planned: faults,
+  confined: faults,
   forced: ["cut", "lag", "kill"],
   failover: ["cut", "freeze", "outage", "partial-cut", "lag", "kill", "skew"],
   stretched: ["cut", "freeze", "outage"],
@@ -65,10 +70,11 @@ export function generate(seed: number, fixed: Partial<Plan> = {}): Plan {
   const { mode = "planned" } = fixed;
   const nodes = pick(mode === "stretched" ? [[1, 1, 1], [2, 2, 2]] : mode === "failover" ? threeRegions : layouts);
   const store = pick(["file", "file", "file", "redis", mode === "forced" ? "file" : "memcached"] as const);
+  const isPlanned = mode === "planned" || mode === "confined";
   const hasFaults = random.below(8) > 0;
-  const chosen = possibleFaults[mode].filter(() => mode !== "planned" || (hasFaults && random.below(2) === 0));
+  const chosen = possibleFaults[mode].filter(() => !isPlanned || (hasFaults && random.below(2) === 0));
   const [hasDefault, isContended] = [random.below(3) === 0, random.below(3) === 0];
-  const skipsDrain = mode === "planned" && hasFaults && random.below(3) === 0;
+  const skipsDrain = isPlanned && hasFaults && random.below(3) === 0;
   const usesLeases = mode === "failover" && random.below(2) === 0;
   return { mode, nodes, store, faults: chosen, hasDefault, isContended, skipsDrain, usesLeases, ...fixed };
 }

@@ -6,6 +6,7 @@ import { simulate } from "./simulate.ts";
 
 const runs = [
   ["planned", "keys with a home are linearizable", simSeeds(6)],
+  ["confined", "keys that change their datacenters are linearizable", simSeeds(1)],
   ["forced", "forced moves leave the right values", simSeeds(3).filter((seed) => seed > 2)],
   [
     "failover",

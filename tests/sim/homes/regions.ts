@@ -84,8 +84,9 @@ export class Regions<Kind extends string = ViolationKind> extends World<Kind> {
     home: string | null,
     isForced = false,
     successors?: readonly string[],
+    only?: readonly string[] | null,
   ): Promise<HomeOutcome> {
-    return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced, successors }, "a test");
+    return machine.node!.homeMoves.change({ keys: keysOfRule(rule), home, isForced, successors, only }, "a test");
   }
   mergeAll(): Promise<void> {
     return this.mustHome(this.machines[0]!, "all", MERGED);

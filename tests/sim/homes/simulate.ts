@@ -28,7 +28,8 @@ export interface Result {
 export async function simulate(plan: Plan, seed: number, print?: (line: string) => void): Promise<Result> {
   const world = new HomesWorld(plan, seed, print);
   using _output = captureConsole(() => {});
-  const run = { planned: runPlanned, forced: runForced, failover: runFailover, stretched: runStretched }[plan.mode];
+  const runs = { planned: runPlanned, forced: runForced, failover: runFailover, stretched: runStretched };
+  const run = runs[plan.mode === "confined" ? "planned" : plan.mode];
   const main = world.build().then(() => run(world));
   await world.run(main, 3_600_000, () => world.has("crash") || world.has("stuck"));
   return world;
@@ -46,17 +47,16 @@ async function runPlanned(world: HomesWorld): Promise<void> {
   const rules = isContended ? lasting : [...new Set([...lasting, ...databases, "prefix h:a:", "prefix h:a:x:"])];
   for (const rule of lasting) await world.mustHome(world.pick(world.members), rule, world.pick(world.regions));
   const stop = await workload.start();
-  const end = world.clock.now() + RUN_MS;
+  const end = world.clock.now() + (world.plan.mode === "confined" ? 2 : 1) * RUN_MS;
   const isOver = () => world.clock.now() > end;
   const move = async (rule: string) => {
     const machine = world.pick(world.members);
     const current = machine.node?.homes.ruleNamed(rule)?.home;
     const isRemoved = typeof current === "string" && !lasting.includes(rule) && world.chance(0.6);
-    await operators.move(
-      machine,
-      rule,
-      isRemoved ? null : world.pick(world.regions.filter((name) => name !== current)),
-    );
+    const home = isRemoved ? null : world.pick(world.regions.filter((name) => name !== current));
+    const isConfined = world.plan.mode === "confined" && !isRemoved;
+    const only = isConfined ? world.pick([undefined, null, [], [], [world.pick(world.regions)]]) : undefined;
+    await operators.move(machine, rule, home, false, only);
   };
   const operate = async () => {
     const moves: Promise<void>[] = [];

@@ -4,7 +4,7 @@ import type { Effect, EntryId } from "../../../core/effects/effect.ts";
 import type { Entry } from "../../../core/effects/log_entry.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { isSnapshot } from "../../../core/effects/effect.ts";
-import { isRequest } from "../../../core/replication/replica/datacenters/ranks.ts";
+import { isRequest } from "../../../core/replication/log/ranks.ts";
 import type { Message } from "../../../core/replication/messages/messages.ts";
 import { readEntries } from "./trace.ts";
 

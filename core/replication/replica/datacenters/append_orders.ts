@@ -25,7 +25,7 @@ import { namesOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { versionOf, type VersionVector } from "../../log/version_vector.ts";
 import type { KeyIndex } from "./key_index.ts";
-import { adoptedIn, isRequest } from "./ranks.ts";
+import { adoptedIn, isRequest } from "../../log/ranks.ts";
 
 const SNAPSHOTS_MAX = 8;
 /** A datacenter stays a stream's producer for this long after its last addition. */

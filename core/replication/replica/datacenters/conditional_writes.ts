@@ -19,7 +19,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import { STEPS_MAX, Timeline } from "../../log/timeline.ts";
 import { VersionVector } from "../../log/version_vector.ts";
 import type { KeyIndex } from "./key_index.ts";
-import { lowRankOf, Rank } from "./ranks.ts";
+import { lowRankOf, Rank } from "../../log/ranks.ts";
 
 const UNUSED_MS = 5000;
 /** A step takes about 500 bytes besides its effect. Each timeline counts as `TIMELINE_STEPS` more. */

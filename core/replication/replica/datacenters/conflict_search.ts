@@ -12,7 +12,7 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
 import { isOrdered, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import { adoptedIn, isRequest, partIndexOf, Rank, readRequest, remindedIn } from "./ranks.ts";
+import { adoptedIn, isRequest, partIndexOf, Rank, readRequest, remindedIn } from "../../log/ranks.ts";
 import { FoundKeys, SettledKeys } from "./searched_keys.ts";
 
 /** The most entries that are searched per heartbeat interval, and the time limit: entries can be large. */

@@ -31,7 +31,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, type VersionVector } from "../../log/version_vector.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import { CHAIN_MAX, ChangeChains, Flag } from "./change_chains.ts";
-import { Rank } from "./ranks.ts";
+import { Rank } from "../../log/ranks.ts";
 import { Flushes, Swaps } from "./whole_databases.ts";
 
 /**

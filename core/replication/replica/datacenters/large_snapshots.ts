@@ -17,7 +17,7 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { toKeyName } from "../../log/entry_log.ts";
 import { Applying } from "../base/datastore_link.ts";
 import type { SharedReplica } from "../base/shared.ts";
-import { partElements } from "./ranks.ts";
+import { partElements } from "../../log/ranks.ts";
 
 /** A receiver is slower than the sender, and applies all parts that have arrived before it serves its clients. */
 const IN_FLIGHT_BYTES = 2 ** 20;

@@ -16,7 +16,7 @@ import { byTime } from "../../log/part_history.ts";
 import { Reading } from "../base/local_reads.ts";
 import type { SharedReplica } from "../base/shared.ts";
 import type { KeyIndex } from "./key_index.ts";
-import { isRequest } from "./ranks.ts";
+import { isRequest } from "../../log/ranks.ts";
 
 /** Sorting more entries than this in one step would stall the primary. */
 export const REORDERED_MAX = 20_000;

@@ -1,7 +1,7 @@
 /** What conflict_search.ts knows of each key. It is outside the heap, because a backlog has millions of keys. */
 import { assert } from "../../../lib/assert.ts";
 import { NameTable, NO_RECORD } from "../../log/name_table.ts";
-import { Rank } from "./ranks.ts";
+import { Rank } from "../../log/ranks.ts";
 
 /** Summary of the changes to a key that are later in the log. Overwrites don't count. */
 export interface Found {

@@ -11,7 +11,7 @@ import type { StoredLog } from "../../log/stored_log.ts";
 import type { LogProtocol } from "../base/log_node.ts";
 import type { AppendOrders } from "./append_orders.ts";
 import { type KeyIndex, SKEW } from "./key_index.ts";
-import type { SnapshotHead } from "./ranks.ts";
+import type { SnapshotHead } from "../../log/ranks.ts";
 import { mayBeRepeated } from "./repeated_requests.ts";
 
 /** Replaying more entries than this would stall the primary. */

@@ -11,7 +11,7 @@ import { NO_BYTES } from "../../../lib/bytes.ts";
 import { datacenterOf } from "../../cluster/epochs.ts";
 import { changesAllKeys } from "../../log/merge.ts";
 import type { SharedReplica } from "../base/shared.ts";
-import { elementsOf, isRequest, Rank } from "./ranks.ts";
+import { elementsOf, isRequest, Rank } from "../../log/ranks.ts";
 
 interface VoidingReplica extends Pick<SharedReplica, "node" | "log" | "replicaSet"> {
   readonly datacenters: { readonly conflicts: { readonly large: { readonly takesParts: boolean } } };

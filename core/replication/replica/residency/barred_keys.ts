@@ -9,7 +9,7 @@ import { LOCKS_DATABASE, tagIn } from "../../../effects/locks.ts";
 import type { Entry } from "../../../effects/log_entry.ts";
 import { isPseudo, isSharedMessage } from "../../../effects/message_effect.ts";
 import { decodeLatin1, NO_BYTES } from "../../../lib/bytes.ts";
-import { reminderOf } from "../datacenters/ranks.ts";
+import { reminderOf } from "../../log/ranks.ts";
 import { DROPPED_BYTES } from "../primary/kept_replies.ts";
 
 /** An entry with more barred keys loses all its keyspace events, because each would be searched for each key. */

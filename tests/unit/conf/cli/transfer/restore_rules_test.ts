@@ -32,6 +32,14 @@ for (const [name, saved, own, choice, expected] of cases) {
   });
 }
 
+Deno.test("planRules() takes keys out of their datacenters only on request, and never lifts --only", () => {
+  const [inAp, inEu] = ["ap", "eu"].map((home) => ({ name: LOCK, home, only: [home] }));
+  const [cluster, onRequest] = [{ rules: [], datacenters: ["eu", "us"] }, { ...EMPTY, winner: "backup" } as const];
+  assertEquals(planRules([inAp!], cluster, EMPTY).conflicts.length, 1);
+  assertEquals(planRules([inAp!], cluster, onRequest).changes, [inEu]);
+  assertEquals(planRules(listOf({ [LOCK]: "us" }), { ...cluster, rules: [inEu!] }, onRequest).changes, []);
+});
+
 /** Restores a home and a merged prefix into a cluster that refuses homes. */
 async function restoreWithoutHomes(datacenters: readonly string[], changes: string[]): Promise<string[]> {
   const racks = [{ name: "r1", nodes: [{ self: true }] }];

@@ -4,12 +4,7 @@ import type { Entry } from "../../../../../../core/effects/log_entry.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import { versionOf } from "../../../../../../core/replication/log/version_vector.ts";
 import { ConflictedKeys } from "../../../../../../core/replication/replica/datacenters/conflicted_keys.ts";
-import {
-  isRequest,
-  Rank,
-  readRequest,
-  readSnapshot,
-} from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { isRequest, Rank, readRequest, readSnapshot } from "../../../../../../core/replication/log/ranks.ts";
 import { A, B, C, effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
 
 const KEY = { database: 0, key: "k" };

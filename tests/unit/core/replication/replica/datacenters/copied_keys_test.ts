@@ -2,7 +2,7 @@ import { assertEquals } from "@std/assert";
 import { PLACEHOLDER_TIMESTAMP, TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
 import type { Message } from "../../../../../../core/replication/messages/messages.ts";
 import { Change } from "../../../../../../core/replication/replica/datacenters/copy_rules.ts";
-import { Rank } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { Rank } from "../../../../../../core/replication/log/ranks.ts";
 import { settled } from "../../../../../support/settled.ts";
 import { CopiedKeys } from "../../../../../../core/replication/replica/datacenters/copied_keys.ts";
 import { A, B, C, effectOf, idsOf, TestReplica, textsOf } from "./test_replica.ts";

@@ -7,7 +7,7 @@ import { VersionVector } from "../../../../../../core/replication/log/version_ve
 import { effect, entryAt, increment, overwrite, push, remove } from "../../../../../support/log_entries.ts";
 import { MemoryDatastore } from "../../../../../support/memory_datastore.ts";
 import { TIMESTAMPS_PER_MS } from "../../../../../../core/replication/log/hybrid_clock.ts";
-import { Rank } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { Rank } from "../../../../../../core/replication/log/ranks.ts";
 import type { Snapshot } from "../../../../../../core/replication/replica/datacenters/snapshot_replay.ts";
 import { datacenterOf } from "../../../../../../core/replication/cluster/epochs.ts";
 import { A, B, idsOf, START, TestReplica, textOf, textsOf, vectorOf } from "./test_replica.ts";

@@ -1,5 +1,5 @@
 import { assertEquals } from "@std/assert";
-import { judgeSnapshot } from "../../../../../../core/replication/replica/datacenters/ranks.ts";
+import { judgeSnapshot } from "../../../../../core/replication/log/ranks.ts";
 import { A, B, C, idsOf, vectorOf } from "./test_replica.ts";
 
 interface Row {

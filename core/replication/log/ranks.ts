@@ -1,5 +1,5 @@
 /**
- * The entries with which datacenters settle a key (conflicted_keys.ts), and whose value wins.
+ * The entries with which datacenters settle a key (replica/datacenters/conflicted_keys.ts), and whose value wins.
  *
  * The *rank* of a value says how far its datacenter can vouch for it. It is the timestamp of the oldest change that was
  * applied out of order, so the value that followed the timestamp order for longest wins, whatever its datacenter's name.
@@ -15,10 +15,10 @@
  * Stored entries, and those of a held cluster of 0.7, can lack a rank. A request is then `?` for the first datacenter,
  * or `? 2` for that datacenter.
  */
-import { type Effect, EffectKind, type EntryId, SNAPSHOT_REQUEST, STAGED } from "../../../effects/effect.ts";
-import type { EntryHead } from "../../../effects/log_entry.ts";
-import { datacenterOf, FIRST_DATACENTER } from "../../cluster/epochs.ts";
-import { versionOf, type VersionVector } from "../../log/version_vector.ts";
+import { type Effect, EffectKind, type EntryId, SNAPSHOT_REQUEST, STAGED } from "../../effects/effect.ts";
+import type { EntryHead } from "../../effects/log_entry.ts";
+import { datacenterOf, FIRST_DATACENTER } from "../cluster/epochs.ts";
+import { versionOf, type VersionVector } from "./version_vector.ts";
 
 /** The ranks that aren't timestamps. */
 export const Rank = {
