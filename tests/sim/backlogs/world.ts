@@ -2,6 +2,7 @@
 import { SeededRandom } from "../../../core/system/random.ts";
 import { type Command, describeReply, isFailure } from "../../support/concurrent_client.ts";
 import { SimDisk } from "../../support/sim_disk.ts";
+import { paste } from "../homes/operator.ts";
 import { Regions, textOf } from "../homes/regions.ts";
 import { Machine } from "../operator/machine.ts";
 import type { Volume } from "../operator/world.ts";
