@@ -22,8 +22,9 @@ function filesWith(text: string, { disk }: Machine): string[] {
 
 for (const store of ["the embedded engine", "Redis"]) {
   testWith([redisProgram], `no file of another datacenter has the keys of --only, with ${store}`, async () => {
-    await using servers = new AsyncDisposableStack();
     await using cluster = new RealCluster();
+    // A server that can't save its data doesn't stop, so they go before their folders.
+    await using servers = new AsyncDisposableStack();
     await cluster.explain(async () => {
       const [eu, us] = [cluster.get("a"), cluster.get("b")];
       for (const [node, datacenter] of [[eu, "eu"], [us, "us --join a.example"]] as const) {
