@@ -23,22 +23,23 @@ export interface Ending {
  */
 export function findLogEnd(replica: LogReplica, ending: Ending, canTransactionsEnd: boolean): LogEnd | undefined {
   const { node, log, role, datastore, isPrimary, replicaSet: { id, datacenter } } = replica;
+  if (!haveTransactionsEnded(replica, ending, canTransactionsEnd)) return undefined;
   const isCurrent = !node.isDatastoreDown && !datastore.isBusy && role.joinedEpoch >= 0 && !log.isCopying &&
     log.uncertainKeys.length === 0;
   const hasQuorum = ending.isForced || (!log.epoch.isDegraded && log.canVote);
-  const awaitsTransactions = !ending.isForced || (canTransactionsEnd && isPrimary);
-  if (awaitsTransactions && mayHaveTransactions(replica, ending)) return undefined;
   if (!isCurrent || !hasQuorum || (isPrimary && !isDelivered(replica, ending))) return undefined;
   return { id, datacenter, epoch: log.epoch.epoch, end: log.end };
 }
 
 /**
- * True if cross-shard transactions may be open, whose records the next log wouldn't have. Only the primary knows of
- * them, so it must take part in the change.
+ * False if cross-shard transactions may be open, whose records the next log wouldn't have. Only the primary knows of
+ * them, so it must take part in the change, unless that is forced.
  */
-function mayHaveTransactions({ node, isPrimary, primary, known: { live } }: LogReplica, ending: Ending): boolean {
-  if (node.locks?.canLock(node.self) !== true) return false;
-  return isPrimary ? !primary.transactions.isIdle : live === undefined || !ending.needs(live, false);
+function haveTransactionsEnded(replica: LogReplica, ending: Ending, canEnd: boolean): boolean {
+  const { node, isPrimary, primary: { transactions }, known: { live } } = replica;
+  if (node.locks?.canLock(node.self) !== true) return true;
+  if (!isPrimary) return ending.isForced || (live !== undefined && ending.needs(live, false));
+  return ending.isForced && !canEnd ? transactions.endByForce() : transactions.isIdle;
 }
 
 function isDelivered({ node, log, replicaSet, primary: { followers }, datacenters }: LogReplica, ending: Ending) {

@@ -437,16 +437,33 @@ export class Participant {
       node.peers.some((peer) => node.isDown(peer) && this.#host.nameOf(peer) === state.coordinator);
     return this.#isOlder(part, isCoordinatorDown ? DOWN_TIMEOUTS : STEP_TIMEOUTS);
   }
-  #recover(part: Part): void {
+  /**
+   * Ends the transactions by what the surviving replicas know, because an operator has given up a majority. Returns true
+   * once none is left. Those with a tag are left to the successor of this datacenter.
+   */
+  endByForce(): boolean {
+    const recorded = [...this.#parts.values()]
+      .filter(({ state, transaction }) => state.type !== "locked" && tagIn(transaction) === undefined);
+    for (const part of recorded) this.#recover(part, true);
+    return this.#phase === "serving" && recorded.length === 0;
+  }
+  #recover(part: Part, isForced = false): void {
     const { node, replicaSet } = this.#replica;
     const { state, transaction, askedAt } = part;
-    if (state.type === "locked" || node.now - askedAt < RECOVERY_TIMEOUTS * node.timings.primaryTimeout) return;
-    const { codec, logOf, submit } = this.#host;
-    const runAt = (log: number): RunStep => (command, level) =>
-      new Promise((replied) => submit(log, command, level, { replied, failed: () => replied(undefined) }));
+    const pauseMs = isForced ? 0 : RECOVERY_TIMEOUTS * node.timings.primaryTimeout;
+    if (state.type === "locked" || node.now - askedAt < pauseMs) return;
+    const { codec, logOf, submit, lacksMajority, hasPrimary } = this.#host;
+    const runAt = (log: number): RunStep => (command, level) => {
+      const isGivenUp = isForced && lacksMajority(log);
+      if (isGivenUp && !hasPrimary(log)) return Promise.resolve(replyOf(Answer.Absent));
+      return new Promise((replied) =>
+        submit(log, command, isGivenUp ? Consistency.One : level, { replied, failed: () => replied(undefined) })
+      );
+    };
     part.askedAt = Infinity;
     recover(transaction, state, {
       codec,
+      isForced,
       own: runAt(replicaSet.id),
       rangeOf: (token) => runAt(logOf(token)),
       isError: (reply) => node.protocol.isError(reply, 0, reply.length),

@@ -21,6 +21,8 @@ export interface RecoveryParts {
   readonly own: RunStep;
   rangeOf(token: number): RunStep;
   isError(reply: Uint8Array): boolean;
+  /** True if a forced removal ends the log, so that the record can't wait to be asked about, or for room. */
+  readonly isForced?: boolean;
 }
 
 /** Makes one attempt to end a transaction. The record stays if another shard doesn't answer. */
@@ -32,6 +34,11 @@ export async function recover(transaction: string, record: PartRecord, parts: Re
     const { reply, timestamp } = stamped === undefined ? {} : readStamp(stamped);
     return { answer: reply && answerOf(reply), timestamp };
   };
+  if (record.type === "committed" && parts.isForced) {
+    const finish = (token: number) => run(parts.rangeOf(token), StepKind.Finish, record.timestamp);
+    if (!(await Promise.all(record.others.map(finish))).includes(undefined)) await run(parts.own, StepKind.Abort);
+    return;
+  }
   if (record.type === "committed") {
     const answers = await Promise.all(record.others.map(ask));
     if (answers.every(({ answer }) => answer === Answer.Absent)) await run(parts.own, StepKind.Abort);
@@ -42,7 +49,7 @@ export async function recover(transaction: string, record: PartRecord, parts: Re
     const reply = await run(parts.own, StepKind.Finish, timestamp);
     // After a permanent error, only the record is deleted. As in a Redis transaction, the other commands aren't rolled
     // back.
-    if (reply === undefined || !parts.isError(reply) || parts.codec.isTemporary(reply)) return;
+    if (reply === undefined || !parts.isError(reply) || (parts.codec.isTemporary(reply) && !parts.isForced)) return;
   } else if (decision !== Answer.Absent) return;
   await run(parts.own, StepKind.Abort);
 }
