@@ -54,7 +54,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     "messages",
     "cluster",
   ],
-  "core/replication/replica/": [FILES, "datacenters", "follower", "primary", "transactions eviction", "base"],
+  "core/replication/replica/": [FILES, "datacenters", "follower residency", "primary", "transactions eviction", "base"],
 };
 
 /** The parts of `core` that every folder above them may import. */

@@ -13,6 +13,7 @@ import type { Outbox } from "../../../core/backup/archive/outbox.ts";
 import { Recorder } from "../../../core/backup/archive/recorder.ts";
 import { Uploader, type UploaderOptions } from "../../../core/backup/archive/uploader.ts";
 import { type BackupSource, sourceReply } from "../../../core/backup/backup_source.ts";
+import { barredIn } from "../../../core/backup/saved_rules.ts";
 import { isSystemError, TransferError, Unavailable } from "../../../core/backup/errors.ts";
 import type { Store } from "../../../core/backup/stores/store.ts";
 import type { BackupFault } from "../../../core/contracts/backup.ts";
@@ -255,6 +256,8 @@ export class BackupAgent {
     const setup = { users, settings, options, rules };
     if (JSON.stringify(setup) !== JSON.stringify(recorder.setup)) {
       if (users === undefined) this.#parts.notice(`not saving the users: ${textOf(list)}`);
+      const barred = barredIn(rules ?? [], source.datacenter);
+      if (barred !== undefined) this.#parts.notice(barred.notice);
       recorder.setup = setup;
     }
     const { storedUntil } = this.#uploader;

@@ -122,6 +122,8 @@ export class ConflictSearch {
       if (!this.#settled.has(name)) return this.#findings.missed(name, effect, entry.id);
       return void this.#settled.set(name, false);
     }
+    // It stands for a change that this datacenter couldn't derive (residency/barred_keys.ts).
+    if (remindedIn(effect) === 0 && !this.#settled.has(name)) return this.#findings.add(name, Rank.Unknown);
     if (this.#settled.has(name) || (adoptedIn(effect) ?? remindedIn(effect) ?? partIndexOf(effect)) !== undefined) {
       return;
     }
