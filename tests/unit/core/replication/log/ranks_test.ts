@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import { judgeSnapshot } from "../../../../../core/replication/log/ranks.ts";
-import { A, B, C, idsOf, vectorOf } from "./test_replica.ts";
+import { A, B, C, idsOf, vectorOf } from "../replica/datacenters/test_replica.ts";
 
 interface Row {
   readonly isHome?: true;
