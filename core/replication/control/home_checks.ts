@@ -94,6 +94,10 @@ export class HomeChecks implements HomeHost {
     const rule = this.#table.ofName(key);
     return rule === undefined || rule.isMoving ? undefined : rule.home!;
   }
+  presumedHomeOf(key: KeyName): string | undefined {
+    const rule = this.#table.ofName(key);
+    return rule?.closure === "unasked" ? rule.home! : this.homeOf(key);
+  }
   masterOf(key: KeyName): "here" | "away" | undefined {
     const rule = this.#table.ofName(key);
     const master = rule && masterIn(rule);

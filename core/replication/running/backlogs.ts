@@ -31,6 +31,8 @@ export interface BacklogParts {
 export class Backlogs {
   readonly #parts: BacklogParts;
   #running: { readonly replica: LogReplica; readonly pass: Compaction } | undefined;
+  /** The rules at the beginning of each log's last compaction, which decided what it counted as merged. */
+  readonly #compactedUnder = new WeakMap<LogReplica, LogNode["homes"]>();
 
   constructor(parts: BacklogParts) {
     this.#parts = parts;
@@ -74,7 +76,9 @@ export class Backlogs {
       log.releaseUpTo(Math.max(log.sharedWithOthers(), isNeeded ? log.lastReceived : 0));
     }
     const least = replicas.some(({ log }) => log.isUnsaved) ? Accepted.Deletions : Accepted.All;
-    if (pass !== undefined && this.#running === undefined) this.#begin(replicas, pass === "thin");
+    const outdated = replicas.filter((replica) => this.#compactedUnder.get(replica) !== this.#parts.node.homes);
+    const due = pass !== undefined ? replicas : accepted > Accepted.All ? outdated : [];
+    if (due.length > 0 && this.#running === undefined) this.#begin(due, pass === "thin");
     return this.#areKept ? Math.max(accepted, least) as Accepted : Accepted.All;
   }
   /** Compacts the log that has most to gain. */
@@ -90,11 +94,12 @@ export class Backlogs {
       parts: node.protocol.parts,
       keysOf: node.protocol.keysOf,
       isAtHome(key, epoch) {
-        const home = node.homes?.homeOf(key);
+        const home = node.homes?.presumedHomeOf(key);
         return home !== undefined && (epoch === undefined || home === replica.replicaSet.names![datacenterOf(epoch)]);
       },
     });
     this.#running = { replica, pass };
+    this.#compactedUnder.set(replica, node.homes);
     this.#continue();
   }
   #continue(): void {

@@ -20,6 +20,8 @@ export interface HomeHost {
   readonly coversAllKeys?: boolean;
   /** The key's home; undefined if it has none, or is moving. */
   homeOf(key: KeyName): string | undefined;
+  /** Like `homeOf`, but also while `isUnasked`. */
+  presumedHomeOf(key: KeyName): string | undefined;
   /**
    * Where the value is that wins every conflict. Undefined if the usual rules apply: the key has no home, is moving, or
    * may have late writes from a forced move.
