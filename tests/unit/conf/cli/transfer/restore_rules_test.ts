@@ -36,7 +36,7 @@ Deno.test("planRules() takes keys out of their datacenters only on request, and 
   const [inAp, inEu] = ["ap", "eu"].map((home) => ({ name: LOCK, home, only: [home] }));
   const [cluster, onRequest] = [{ rules: [], datacenters: ["eu", "us"] }, { ...EMPTY, winner: "backup" } as const];
   assertEquals(planRules([inAp!], cluster, EMPTY).conflicts.length, 1);
-  assertEquals(planRules([inAp!], cluster, onRequest).changes, [inEu]);
+  assertEquals(planRules([inAp!], cluster, onRequest).changes, [inEu!]);
   assertEquals(planRules(listOf({ [LOCK]: "us" }), { ...cluster, rules: [inEu!] }, onRequest).changes, []);
 });
 

@@ -4,7 +4,7 @@ import {
   type CopiedPart,
   DatacenterResync,
 } from "../../../../../../core/replication/replica/datacenters/datacenter_resync.ts";
-import { effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
+import { B, effectOf, idsOf, LOCK, TestReplica, textsOf, vectorOf } from "./test_replica.ts";
 
 function setUp(logged: readonly string[], { has = "", hasAllKeys = false, dropped = 0 } = {}) {
   const replica = new TestReplica();
@@ -12,7 +12,7 @@ function setUp(logged: readonly string[], { has = "", hasAllKeys = false, droppe
   replica.add(...logged);
   if (dropped > 0) replica.log.drop(dropped);
   replica.store.keys = ["x", "y"];
-  const resync = new DatacenterResync(replica.with(() => parts), vectorOf(has), hasAllKeys);
+  const resync = new DatacenterResync(replica.with(() => parts), { has: vectorOf(has), datacenter: B }, hasAllKeys);
   /** Reads and takes a batch, and waits until the throttle allows the next. */
   function next(): CopiedPart {
     resync.read();
