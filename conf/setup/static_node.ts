@@ -21,6 +21,7 @@ import { NameCache } from "../../core/net/name_cache.ts";
 import type { Conf } from "../options/schema.ts";
 import { workerConf } from "../options/worker_conf.ts";
 import { areReplicasUp, isReplicaRack } from "./damaged_files.ts";
+import { defaultBacklog } from "./process/default_data.ts";
 import type { WatchdogThread } from "./process/watchdog.ts";
 import type { Overrides, RunningNode } from "./running_node.ts";
 import { startNode } from "./start_node.ts";
@@ -37,6 +38,8 @@ const WAITING = {
 export interface StaticParts {
   readonly watchdog?: WatchdogThread;
   readonly progress?: StartProgress;
+  /** True for the program, whose files are in its working directory unless `--data` names another place. */
+  readonly hasDefaultFiles?: boolean;
 }
 
 /** Returns when the node accepts clients; throws with nothing left open. */
@@ -141,8 +144,9 @@ class StaticLife {
     if (!this.#isStopped) await this.#start(withContacts(conf, replicas), file, () => Promise.resolve(true));
   }
   async #start(conf: Conf, file: StaticFile | undefined, canResync: () => Promise<boolean>): Promise<void> {
+    const own = workerConf(conf, this.#overrides.worker?.number ?? 1);
     const running = this.running = await startNode(conf, {
-      backlogFolder: file && backlogPath(file.path),
+      backlogFolder: file ? backlogPath(file.path) : this.#parts.hasDefaultFiles ? defaultBacklog(own) : undefined,
       ...this.#overrides,
       settingsFile: file,
       staticFile: file,

@@ -50,6 +50,30 @@ async function assertOneHolder({ nodes }: RealCluster): Promise<void> {
   assertEquals(commands.map((_, i) => replies.filter((all) => all[i]!.text === "OK").length), commands.map(() => 1));
 }
 
+testWith(["redis-server"], "without --data, both sides of an outage keep their backlog through a restart", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = [stack.use(await startRedis()), stack.use(await startRedis())];
+  await using cluster = twoDatacenters((i) => ({ servers: `127.0.0.1:${servers[i]!.port}:1` }));
+  await cluster.explain(async () => {
+    await startAll(cluster);
+    for (const node of cluster.nodes) await node.stop();
+    for (const node of cluster.nodes) {
+      await node.startFromFile();
+      await until(`${node.name} is ready`, () => node.isReady());
+      using client = await node.connect();
+      // More than the server retains of the log.
+      for (let i = 0; i < 40; i++) assertEquals((await client.call("SET", node.name, ".".repeat(1e6))).text, "OK");
+      assertEquals((await client.call("INCR", "counter")).text, "1");
+      await node.stop();
+    }
+    await startAll(cluster);
+    for (const node of cluster.nodes) {
+      using client = await node.connect();
+      await until(`${node.name} has both increments`, async () => (await client.call("GET", "counter")).text === "2");
+    }
+  });
+});
+
 for (const [program, startServer] of [["redis-server", startRedis], ["memcached", startMemcached]] as const) {
   for (const hasData of [false, true]) {
     const name = `a home outlasts all static nodes${hasData ? ", and with --data their servers" : ""} (${program})`;

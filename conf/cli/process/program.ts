@@ -317,7 +317,7 @@ async function start(
     const { thisMachine } = await import("../../setup/join/machine.ts");
     return await JoinedNode.start(flags.options, overrides, thisMachine(flags.proxyOffset, watchdog, starting));
   }
-  const running = await startStaticNode(conf, overrides, { watchdog, progress: starting });
+  const running = await startStaticNode(conf, overrides, { watchdog, progress: starting, hasDefaultFiles: true });
   return Object.assign(running, { keyCount: running.node.dataStore.keyCount?.() });
 }
 

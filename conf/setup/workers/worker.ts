@@ -96,7 +96,10 @@ export class Worker implements WorkerCalls {
     await Deno.permissions.revoke({ name: "run" });
     const joined = this.#joined = joining && await this.#join(start, joining, watchdog);
     this.#running = joined ??
-      await startStaticNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))), { watchdog });
+      await startStaticNode(conf, this.#prepare(start, conf, ownWorkers(conf, gossipHost(conf))), {
+        watchdog,
+        hasDefaultFiles: true,
+      });
     // Exit if the node stops itself. Without `host`, the supervisor restarts the worker, and logs why that fails.
     const { finished, whyStopped } = this.#running;
     finished.then(() => {
