@@ -18,7 +18,7 @@ export interface ScriptHost {
   readonly dialect: Dialect;
   /** Formats a score, or a number that a script passes to a command. */
   readonly formatNumber: Dialect["formatNumber"];
-  readonly undo: Pick<UndoLog, "open" | "rollBack" | "close">;
+  readonly undo: Pick<UndoLog, "open" | "rollBack" | "close"> & { canRollBack(): boolean };
   /** True if the whole request is going to be undone (attempt.ts). `now`: the latest reading of the clock. */
   readonly isStopped: (now: number) => boolean;
   /** `lua-time-limit` in ms, after which a script is stopped and undone. */

@@ -192,8 +192,8 @@ export class ScriptRunner {
   }
   /** Undoes a script that was stopped, and returns its error. */
   #undo(savepoint: number, cause: string): string {
-    const outcome = this.host.undo.rollBack(savepoint) ? "it has changed nothing" : "its writes could not be undone";
-    return `ERR Script stopped: ${cause}; ${outcome}`;
+    const isAbsent = this.host.undo.rollBack(savepoint) || !this.#hasWritten;
+    return `ERR Script stopped: ${cause}; ${isAbsent ? "it has changed nothing" : "its writes could not be undone"}`;
   }
   /** Prepares the interpreter for the next script. If it has run out of memory, it is replaced, which frees it all. */
   #cleanUp(sandbox: Sandbox, bottom: number): void {
@@ -252,10 +252,15 @@ export class ScriptRunner {
       this.#isRunning = false;
     }
   }
-  #checkTime(lua: Lua, limitMs = Math.max(this.host.timeMax(), this.#hasWritten ? WRITING_MS_MIN : 0)): void {
+  #checkTime(lua: Lua, limitMs = this.#limitMs): void {
     this.#checkedAt = this.host.clock.now();
     if (this.#checkedAt - this.#startedAt > limitMs) this.#exceeded = limitMs;
     if (this.#isStopped) this.#stop(lua);
+  }
+  /** A script whose writes can't be undone runs to its end, as in Redis. If it has none, the watchdog ends the node. */
+  get #limitMs(): number {
+    if (!this.#hasWritten) return this.host.timeMax();
+    return this.host.undo.canRollBack() ? Math.max(this.host.timeMax(), WRITING_MS_MIN) : Infinity;
   }
   get #isStopped(): boolean {
     return this.#exceeded !== undefined || this.host.isStopped(this.#checkedAt);

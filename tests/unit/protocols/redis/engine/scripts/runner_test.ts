@@ -23,9 +23,21 @@ Deno.test("a script that has written and doesn't end is undone", () => {
   const endless = "redis.call('SET', KEYS[1], 'new') while true do end";
   assertMatch(redis.args("EVAL", endless, "1", "k"), /^-ERR Script stopped: .* 5000 ms; it has changed nothing/);
   assertEquals(redis.args("EVAL", "return redis.call('GET', KEYS[1])", "1", "k"), "old");
-  assertMatch(redis.args("EVAL", `redis.call('FLUSHDB') ${endless}`, "1", "k"), /its writes could not be undone/);
-  assertEquals(redis.run("GET k"), "new");
 });
+
+for (const command of ["'FLUSHDB'", "'FLUSHALL'", "'SWAPDB', 0, 1"]) {
+  Deno.test(`a script runs to its end after ${command}, which can't be undone`, () => {
+    using redis = new EmbeddedRedis();
+    const { clock } = redis;
+    const now = clock.now.bind(clock);
+    let looks = 0;
+    clock.now = () => now() + 1000 * looks++;
+    const slow = "redis.call('SET', 'first', 1) for i = 1, 2e6 do end return redis.call('SET', 'last', 2)";
+    assertMatch(redis.args("EVAL", slow, "0"), /^-ERR Script stopped: .* 5000 ms; it has changed nothing/);
+    assertEquals(redis.args("EVAL", `redis.call(${command}) ${slow}`, "0"), "OK");
+    assertEquals([redis.run("GET first"), redis.run("GET last")], ["1", "2"]);
+  });
+}
 
 Deno.test("a script can use a limited amount of memory, and the next one all of it", () => {
   using redis = new EmbeddedRedis();
