@@ -26,18 +26,25 @@ export class KeyDump {
   state: "reading" | "done" | "failed" = "reading";
   /** True if keys were dropped because the buffer was full. */
   isTruncated = false;
+  /** The size of all names, including the dropped ones, as a multiple of the buffer. */
+  buffersNeeded = 0;
   /** Set by the consumer when it doesn't need the remaining keys. */
   isCancelled = false;
   error: unknown;
   /** The buffered names, each prefixed with a length byte. */
   readonly #pages: ByteWriter[] = [];
+  readonly #bytesMax: number;
   #offset = 0;
 
+  constructor(bytesMax = NAME_BYTES_MAX) {
+    this.#bytesMax = bytesMax;
+  }
   get isExhausted(): boolean {
     return this.state === "done" && this.#pages.length === 0;
   }
   add(key: string): void {
-    if (this.#pages.length * PAGE_BYTES > NAME_BYTES_MAX) return void (this.isTruncated = true);
+    this.buffersNeeded += (1 + key.length) / this.#bytesMax;
+    if (this.#pages.length * PAGE_BYTES > this.#bytesMax) return void (this.isTruncated = true);
     if ((this.#pages.at(-1)?.length ?? Infinity) + key.length >= PAGE_BYTES) {
       this.#pages.push(new ByteWriter(PAGE_BYTES));
     }
