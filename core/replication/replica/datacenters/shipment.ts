@@ -51,8 +51,8 @@ export class Shipment extends Receipt {
   sent = 0;
   /** Those of other datacenters were sent up to this position, unless the remote log had them. */
   forwarded = 0;
-  /** Epochs of a third datacenter that can't be forwarded, because this log lacks some of their entries or keys. */
-  readonly gaps = new Set<number>();
+  /** By epoch: the last entry that wasn't forwarded, because this log lacks it, its keys, or an earlier one. */
+  readonly gaps = new Map<number, EntryId>();
   /** By third datacenter: when the remote log last got an entry of it from elsewhere. */
   readonly suppliedAt = new Map<number, number>();
   /** The datacenters whose entries the remote log gets only from here. */
@@ -82,6 +82,16 @@ export class Shipment extends Receipt {
    */
   lacks(id: EntryId): boolean {
     return !this.has.has(id) && (datacenterOf(id.epoch) !== this.datacenter || id.epoch !== this.epoch);
+  }
+  /**
+   * True if forwarding this epoch would pass a gap. A third datacenter takes one entry in the remote log as proof of
+   * all its earlier ones (`sharedEnd`), and would never send those.
+   */
+  isBlocked(epoch: number): boolean {
+    const origin = datacenterOf(epoch);
+    if (origin === this.datacenter) return this.gaps.has(epoch);
+    for (const gap of this.gaps.values()) if (datacenterOf(gap.epoch) === origin && this.lacks(gap)) return true;
+    return false;
   }
   get hasShare(): boolean {
     return this.#share > 0 && this.copy === undefined;

@@ -289,11 +289,17 @@ Deno.test("LogShipping.tick() waits a second again in a new epoch, however long 
 });
 
 for (const [name, first, dropped] of [["dropped entries", "C1 SET a", 1], ["a placeholder", "C1 0", 0]] as const) {
-  Deno.test(`LogShipping.tick() sends nothing of an epoch after ${name}`, () => {
+  Deno.test(`LogShipping.tick() sends nothing of a datacenter after ${name}, until the gap is filled`, () => {
     const { replica, pull, forward } = setUp([first, "C1 SET b", "C2 SET c"], 3);
     if (dropped > 0) replica.log.drop(dropped);
     pull();
-    assertEquals([forward(), forward(1000)], [[], ["SET c"]]);
+    assertEquals([forward(), forward(1000)], [[], []]);
+    pull("C1:2");
+    replica.add("C2 SET d");
+    assertEquals([forward(1000), forward(1000)], [[], []]);
+    pull("C1:2 C2:2");
+    replica.add("C2 SET e");
+    assertEquals([forward(1000), forward(1000)], [[], ["SET e"]]);
   });
 }
 
