@@ -1,7 +1,6 @@
 /** Writes all keys of a cluster to an RDB file. The file is renamed into place once it is complete and fsynced. */
 import { type LocalFile, openLocal, scratchFolder } from "../../core/backup/scratch.ts";
 import type { Recipients } from "../../core/backup/age.ts";
-import { TransferError } from "../../core/backup/errors.ts";
 import { replaceFile } from "../../core/backup/local_files.ts";
 import type { SavedRule } from "../../core/backup/saved_rules.ts";
 import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
@@ -11,8 +10,8 @@ import { RdbWriter } from "./files/rdb_writer.ts";
 import { retireBackup } from "./former_backups.ts";
 
 export interface BackupParts extends SourceParts {
-  /** Why the keys are read one by one; undefined to take snapshots. */
-  readonly scanReason: string | undefined;
+  /** The keys are read one by one, and not from snapshots. */
+  readonly scans: boolean;
   /** A rack has several nodes or workers, each with a part of the keys. */
   readonly isPartitioned: boolean;
   /** Number of backups to keep, including this one. */
@@ -27,7 +26,7 @@ export interface BackupParts extends SourceParts {
   readonly writeKeys?: WriteKeys | undefined;
 }
 
-/** The first attempt can fail because a node or its server restarts. */
+/** The first attempt can fail because a server restarts, or refuses CONFIG, which a lone snapshot doesn't need. */
 const SNAPSHOT_ATTEMPTS = 2;
 
 /** Writes all keys to `file`. It may create `folder` for temporary files. */
@@ -77,36 +76,15 @@ async function writeKeys(file: LocalFile, folder: string, parts: BackupParts): P
     for await (const entries of source) await progress.pace(entries.length, writer.write(entries));
     return writer;
   };
-  const writeSnapshots = async (isSimultaneous: boolean): Promise<RdbWriter | NoSnapshot> => {
+  if (!parts.scans) {
     for (let attempt = 1;; attempt++) {
       try {
-        return await whileComplete(() => write(readSnapshots(parts, isSimultaneous)));
+        return await whileComplete(() => write(readSnapshots(parts, parts.isPartitioned || attempt === 1)));
       } catch (error) {
-        if (!(error instanceof NoSnapshot)) throw error;
-        if (attempt === SNAPSHOT_ATTEMPTS) return error;
+        if (!(error instanceof NoSnapshot) || attempt === SNAPSHOT_ATTEMPTS) throw error;
       }
     }
-  };
-  let { scanReason } = parts;
-  if (scanReason === undefined) {
-    const together = await writeSnapshots(true);
-    if (together instanceof RdbWriter) return together;
-    if (together.hadBegun) {
-      throw new TransferError(
-        `${together.message}; --scan saves the keys without a snapshot, but not as of one point in time`,
-      );
-    }
-    const apart = await writeSnapshots(false);
-    if (apart instanceof RdbWriter) {
-      if (parts.isPartitioned) {
-        progress.notice(
-          `each node was saved at a different time, so the backup can have partial transactions: ${together.message}`,
-        );
-      }
-      return apart;
-    }
-    scanReason = apart.message;
   }
-  progress.notice(`reading the keys one by one, so the backup isn't a point-in-time snapshot: ${scanReason}`);
+  progress.notice("reading the keys one by one, so the backup isn't a point-in-time snapshot");
   return write(readOneByOne(folder, parts));
 }

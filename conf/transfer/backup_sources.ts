@@ -33,11 +33,9 @@ export interface SourceParts {
   whileComplete<T>(read: () => Promise<T>): Promise<T>;
 }
 
-/** A node can't provide a snapshot. The message says why. */
 export class NoSnapshot extends TransferError {
-  /** `hadBegun`: the node has sent some keys, so its datastore does offer snapshots. */
-  constructor(message: string, readonly hadBegun: boolean) {
-    super(message);
+  constructor(reason: string) {
+    super(`${reason}; --scan saves the keys without a snapshot, but not as of one point in time`);
   }
 }
 
@@ -52,32 +50,27 @@ export async function* readSnapshots(
   progress.begin("reading", sum((await countKeys(client)).values()));
   const { keys, bytes } = progress.batchLimit;
   const name = isSimultaneous ? [crypto.randomUUID()] : [];
-  const begun = new Set<string>();
-  const ask = async (first: string, cursor: string, count: number) => {
+  const ask = async (cursor: string, count: number) => {
     const [reply] = await client.trySend(0, [["DYNO_SNAPSHOT", cursor, String(count), ...name]]);
-    if (reply instanceof ErrorReply) {
-      throw new NoSnapshot(reply.text.replace(/^(ERR|CROSSSLOT) /, ""), begun.has(first));
-    }
+    if (reply instanceof ErrorReply) throw new NoSnapshot(reply.text.replace(/^(ERR|CROSSSLOT) /, ""));
     return elementsOf(reply) as Uint8Array[];
   };
-  const firsts = isSimultaneous ? (await ask("0", "0", 0)).map(textOf) : [];
-  const turns = (firsts.length > 0 ? firsts : ["0"]).map((first) => [first, first] as const);
+  const firsts = isSimultaneous ? (await ask("0", 0)).map(textOf) : [];
+  const turns = firsts.length > 0 ? [...firsts] : ["0"];
   // With a byte limit, the number of keys per request adapts to their size.
   let count = Math.min(keys, bytes === Infinity ? PART_KEYS : 1);
   for (let heardAt = performance.now(); turns.length > 0;) {
-    const [first, cursor] = turns.shift()!;
-    const [next, part] = await ask(first, cursor, count) as [Uint8Array, Uint8Array];
+    const [next, part] = await ask(turns.shift()!, count) as [Uint8Array, Uint8Array];
     const entries = [...new RdbParser(versionOfFile(part)!).readWhole(new PayloadReader(part.subarray(HEADER_BYTES)))];
     // The last cursor of a node is the first one of the next.
-    if (!["0", ...firsts].includes(textOf(next))) turns.push([first, textOf(next)]);
+    if (!["0", ...firsts].includes(textOf(next))) turns.push(textOf(next));
     const silenceMs = performance.now() - heardAt;
     if (entries.length > 0) {
-      begun.add(first);
       count = Math.ceil(Math.min(PART_KEYS, keys, bytes * entries.length / part.length));
       yield entries;
       heardAt = performance.now();
     } else if (silenceMs < SILENCE_MS_MAX) await sleep(Math.min(silenceMs / 10, PAUSE_MS_MAX));
-    else throw new NoSnapshot(`a datastore has sent no key for ${duration(SILENCE_MS_MAX)}`, false);
+    else throw new NoSnapshot(`a datastore has sent no key for ${duration(SILENCE_MS_MAX)}`);
   }
 }
 

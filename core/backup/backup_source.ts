@@ -1,5 +1,5 @@
 /** The reply to `DYNO_BACKUP SOURCE` (answers/backup.ts), in JSON. */
-import { array, boolean, type InferOutput, number, object, optional, record, string } from "valibot";
+import { array, boolean, type InferOutput, number, object, optional, record, string, union } from "valibot";
 import type { ConfigBody } from "../reports/admin_bodies.ts";
 import { savedRules } from "./saved_rules.ts";
 
@@ -24,12 +24,16 @@ export function clusterOptionsOf(rows: ConfigBody["options"]): ClusterOptions {
   );
 }
 
+/** The prefixes and databases of `dynomite keep-together`. */
+export const groupNames = array(union([string(), number()]));
+
 export const sourceReply = object({
   source: backupSource,
   /** The values that commands have set for the cluster. */
   settings: record(string(), string()),
   options: optional(clusterOptions),
   rules: optional(savedRules),
+  groups: optional(groupNames),
   /** The node's time, in Unix ms. */
   time: number(),
 });

@@ -130,16 +130,17 @@ for (const program of ["redis-server", ...Object.keys(redisPackages)]) {
   });
 }
 
-testWith(["redis-server"], "a backup says that it has several moments if a server refuses CONFIG", async () => {
+testWith(["redis-server"], "a backup of several nodes needs --scan if a server refuses CONFIG", async () => {
   await using stack = new AsyncDisposableStack();
   const folder = stack.use(new Folder());
   const start = async () => stack.use(await startRedis({ args: [...AT_ONCE, "--rename-command", "CONFIG", "hidden"] }));
   const nodes = (await startRacks([[await start(), await start()]])).map((node) => stack.use(node));
   using client = await RespClient.connect(nodes[0]!.port);
   await fill(client, Array.from({ length: 20 }, (_, i) => ["SET", `key${i}`, i]));
-  const { code, stderr } = await folder.run("backup", "dump.rdb", ...statsOf(nodes[0]!));
-  assertEquals([code, (await stringsOf(`${folder.path}/dump.rdb`)).size], [0, 20], stderr);
-  assertMatch(stderr, /each node was saved at a different time.*refused CONFIG/);
+  assertMatch(await folder.error("backup", "dump.rdb", ...statsOf(nodes[0]!)), /refused CONFIG.*; --scan/);
+  assertEquals(folder.names, []);
+  await folder.output("backup", "dump.rdb", ...statsOf(nodes[0]!), "--scan");
+  assertEquals((await stringsOf(`${folder.path}/dump.rdb`)).size, 20);
 });
 
 Deno.test("a backup fails if its snapshots break off, and leaves no file", async () => {
@@ -204,12 +205,9 @@ testWith(
       return stderr;
     };
     assertEquals((await backUp()).includes("one by one"), false);
-    assertMatch(
-      await backUp("--scan"),
-      /reading the keys one by one, so the backup isn't a point-in-time snapshot: --scan/,
-    );
     await fill(direct, [["ACL", "SETUSER", "default", "-sync"]]);
-    assertMatch(await backUp(), /one by one.*the datastore sends no snapshot: it refused SYNC: NOPERM/);
+    assertMatch(await folder.error("backup", "dump.rdb", ...statsOf(node)), /it refused SYNC: NOPERM.*; --scan/);
+    assertMatch(await backUp("--scan"), /reading the keys one by one, so the backup isn't a point-in-time snapshot/);
   },
 );
 

@@ -245,36 +245,53 @@ testWith(["redis-server"], "dynomite import follows a replica, and waits while t
   await assertData(client, { "3 counter": "string -1 2" });
 });
 
-testWith(["redis-server"], "dynomite import uses SCAN and notifications if the server refuses PSYNC", async () => {
-  await using folder = new Folder();
-  await using redis = await startRedis();
-  using source = await RespClient.connect(redis.port);
-  await fill(source, [...samples, ["ACL", "SETUSER", "default", "-psync"]]);
-  await using node = await startEmbeddedNode();
-  using client = await RespClient.connect(node.port);
-  const args = ["import", urlOf(redis), ...statsOf(node)];
-  assertMatch(await folder.error(...args), /refused PSYNC: NOPERM.*notify-keyspace-events "", expected EA/);
-  assertStringIncludes(await folder.output(...args, "--once"), `imported ${SAMPLE_KEYS} keys`);
-  await assertData(client, await dataOf(source));
+testWith(
+  ["redis-server"],
+  "dynomite import needs --scan if the server refuses PSYNC, and uses notifications",
+  async () => {
+    await using folder = new Folder();
+    await using redis = await startRedis();
+    using source = await RespClient.connect(redis.port);
+    await fill(source, [...samples, ["ACL", "SETUSER", "default", "-psync"]]);
+    await using node = await startEmbeddedNode();
+    using client = await RespClient.connect(node.port);
+    const args = ["import", urlOf(redis), ...statsOf(node), "--scan"];
+    assertMatch(await folder.error(...args.slice(0, -1), "--once"), /refused PSYNC: NOPERM.*; --scan/);
+    assertMatch(await folder.error(...args), /notify-keyspace-events "", expected EA/);
+    assertStringIncludes(await folder.output(...args, "--once"), `imported ${SAMPLE_KEYS} keys`);
+    await assertData(client, await dataOf(source));
 
-  await fill(source, [["CONFIG", "SET", "notify-keyspace-events", "EA"]]);
-  // Reading a stream causes no notification.
-  const changes = (round: number) => changesOf(round).filter(([name]) => name !== "XREADGROUP");
-  await using running = folder.start(...args, "--verify");
-  await running.prints(CAUGHT_UP);
-  assertMatch(running.output, /importing with SCAN and keyspace notifications: .* refused PSYNC/);
-  await fill(source, [["CLIENT", "KILL", "TYPE", "pubsub"], ["SET", "unannounced", 1], ["DEL", "hash"]]);
-  await running.until(
-    "it has copied all keys again",
-    async () => (await client.call("GET", "unannounced")).text === "1",
-  );
-  {
-    await using load = new Load(redis.port, changes);
-    await load.more(60);
-  }
-  assertEquals(await running.stop("SIGINT"), 0, running.output);
-  await assertData(client, await dataOf(source));
-});
+    await fill(source, [["CONFIG", "SET", "notify-keyspace-events", "EA"]]);
+    // Reading a stream causes no notification.
+    const changes = (round: number) => changesOf(round).filter(([name]) => name !== "XREADGROUP");
+    await using running = folder.start(...args, "--verify");
+    await running.prints(CAUGHT_UP);
+    assertMatch(running.output, /importing with SCAN and keyspace notifications/);
+    await fill(source, [["CLIENT", "KILL", "TYPE", "pubsub"], ["SET", "unannounced", 1], ["DEL", "hash"]]);
+    await running.until(
+      "it has copied all keys again",
+      async () => (await client.call("GET", "unannounced")).text === "1",
+    );
+    {
+      await using load = new Load(redis.port, changes);
+      await load.more(60);
+    }
+    await fill(source, [[
+      "FUNCTION",
+      "LOAD",
+      "#!lua name=late\nredis.register_function('late', function() return 7 end)",
+    ]]);
+    assertEquals(await running.stop("SIGINT"), 0, running.output);
+    await assertData(client, await dataOf(source));
+    assertEquals((await client.call("FCALL", "late", 0)).text, "7");
+
+    await using flushed = folder.start(...args);
+    await flushed.prints(CAUGHT_UP);
+    await fill(source, [["FLUSHALL"]]);
+    assertEquals(await flushed.stop("SIGINT"), 1, flushed.output);
+    assertStringIncludes(flushed.output, "the source ran FLUSHALL");
+  },
+);
 
 testWith(
   ["redis-server"],

@@ -107,7 +107,8 @@ testWith(
 
 testWith([LOOPBACK_ADDRESSES], "the drill for a total loss restores the options and users, or names them", async () => {
   await using drill = new Drill();
-  const lost = await drill.startCluster(single, ["databases: 32", "data_store_maxmemory: 300mb"]);
+  const lost = await drill.startCluster(sharded, ["databases: 32", "data_store_maxmemory: 300mb"]);
+  await drill.folder.output("keep-together", "job:", ...statsOf(lost));
   const agent = await drill.startAgent(lost);
   const users = ["ACL SETUSER default -flushall", "ACL SETUSER app on >word +get ~cart:*"];
   await fill(lost.client, [...carts("apples"), ...users.map((line) => line.split(" "))]);
@@ -124,6 +125,10 @@ testWith([LOOPBACK_ADDRESSES], "the drill for a total loss restores the options 
   await drill.run("Rebuild a lost cluster", cluster);
   assertEquals(findDifferences(state, await readState(cluster.client, 0)), []);
   assertEquals(await cluster.client.pipeline(queries), setup);
+  assertMatch(
+    await drill.folder.output("keep-together", "--list", ...statsOf(cluster)),
+    /"job:" are (on|moving to) one/,
+  );
 });
 
 testWith([LOOPBACK_ADDRESSES, "redis-server"], "a file and an archive bring back the rules", async () => {

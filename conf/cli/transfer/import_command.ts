@@ -70,7 +70,7 @@ export const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
 ];
 const liveFlags: readonly FlagRow[] = [
   { long: "once", field: "once", doc: "exit when the cluster has caught up with the server" },
-  { long: "scan", field: "scan", doc: "use SCAN even if the server accepts replicas" },
+  { long: "scan", field: "scan", doc: "use SCAN and keyspace notifications, for a server that refuses replicas" },
   {
     long: "source-password-file",
     field: "sourcePasswordFile",

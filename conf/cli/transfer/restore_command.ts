@@ -44,6 +44,7 @@ interface RestoreFlags extends ImportFlags, LocationFlags {
   readonly output: string;
   readonly forValkey: true;
   readonly withUsers: true;
+  readonly withoutUsers: true;
   readonly withSettings: true;
   readonly rules: typeof ruleSources[number];
 }
@@ -86,7 +87,8 @@ const outputFlags: readonly FlagRow[] = [
   { long: "for-valkey", doc: "with --output: write the expiry times of hash fields in Valkey's format" },
 ];
 const setupFlags: readonly FlagRow[] = [
-  { long: "with-users", doc: "also restore the moment's users, except default and --user" },
+  { long: "with-users", doc: "also restore the moment's users, except default and --user (default in a new cluster)" },
+  { long: "without-users", doc: "don't restore the users, even in a new cluster" },
   { long: "with-settings", doc: "also restore the options that commands, flags and files had set by that moment" },
 ];
 const exactFlag: FlagRow = {
@@ -241,6 +243,7 @@ function describeMoment(time: number, flush?: Flush): string {
 
 async function restoreMoment(given: Given, admin: AdminClient): Promise<number> {
   const { at, beforeFlush, output, databases, stateDir = dirname(output ?? ".") } = given;
+  if (given.withUsers && given.withoutUsers) throw new FlagError("expected --with-users or --without-users, got both");
   if (output === undefined) refuseFlags(given, outputFlags, "needs --output");
   else {
     const unused = [exactFlag, rulesFlag, ...setupFlags, ...importFlagsBut("match", "db", "state-dir", "retry")];
@@ -277,17 +280,15 @@ async function restoreMoment(given: Given, admin: AdminClient): Promise<number> 
     identity: [identity, moment],
     async open(job) {
       const { setup = { settings: {} } } = await build(job.progress);
-      if (given.withUsers && setup.users === undefined) {
-        throw new TransferError("the archive has no users, because the backup agent wasn't allowed to run ACL LIST");
-      }
-      const plan = await SetupPlan.of(setup, given, admin, job);
+      const isWhole = [given.match, databases, given.onConflict, given.exact].every((flag) => flag === undefined);
+      const plan = await SetupPlan.of(setup, { ...given, isWhole }, admin, job);
       for (const line of plan.describe()) job.progress.print(line);
       // The order of the keys can differ from that of an interrupted run.
       if (job.state !== undefined) job.state.saved.fileKeys = 0;
       return {
         content: await readContent([{ name: path, path, size: sizeOfLocal(path), modifiedAt: undefined }], job),
         // The keys may need a setting, such as maxmemory.
-        restoreSettings: () => plan.restoreSettings(),
+        restoreSettings: () => plan.restoreSettings().then(() => plan.restoreGroups()),
         afterWriting: () => plan.restoreUsers(),
       };
     },

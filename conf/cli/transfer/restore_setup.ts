@@ -1,19 +1,26 @@
-/** Compares the options and users of an archive with the cluster's, and restores them. Those that it lacks stay. */
+/** Compares the options, users and groups of an archive with the cluster's, and restores them. Those that it lacks stay. */
+import { parse } from "valibot";
 import type { Setup } from "../../../core/backup/archive/format.ts";
-import { type ClusterOptions, clusterOptionsOf } from "../../../core/backup/backup_source.ts";
+import { type ClusterOptions, clusterOptionsOf, sourceReply } from "../../../core/backup/backup_source.ts";
+import { TransferError } from "../../../core/backup/errors.ts";
+import { describeGroup } from "../../../core/contracts/key_groups.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { decodeLatin1, encodeLatin1 } from "../../../core/lib/bytes.ts";
 import { configBody } from "../../../core/reports/admin_bodies.ts";
-import { elementsOf, ErrorReply } from "../../../protocols/redis/wire/client/resp.ts";
+import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { fieldOfSetting, findField, formatValue, isSettable, readStored } from "../../options/cluster_options.ts";
 import { options } from "../../options/schema.ts";
 import { Problem } from "../../options/value_types.ts";
 import type { Job } from "../../transfer/job.ts";
 import { type AdminClient, StatusError } from "../shared/admin_client.ts";
+import { printable } from "../shared/text_table.ts";
 
 export interface SetupFlags {
   readonly withSettings?: true;
-  readonly withUsers?: true;
+  readonly withUsers?: boolean;
+  readonly withoutUsers?: true;
+  /** All keys are restored into an empty cluster. */
+  readonly isWhole?: boolean;
   /** The user that runs the restore. */
   readonly user?: string;
 }
@@ -22,6 +29,16 @@ export interface SetupFlags {
 export interface ClusterSetup {
   readonly options: ClusterOptions | undefined;
   readonly users: readonly string[] | undefined;
+  readonly id?: string | undefined;
+}
+
+/**
+ * True if a new cluster takes the place of the archive's. An emptied one must not get the moment's users, whose
+ * passwords may have been revoked since.
+ */
+export function isRebuild(archived: Setup, cluster: ClusterSetup, flags: SetupFlags): boolean {
+  const hasOwnUsers = rulesOf(cluster.users ?? []).keys().some((name) => !protectedUsers(flags).has(name));
+  return flags.isWhole === true && !hasOwnUsers && (cluster.id === undefined || cluster.id !== archived.cluster);
 }
 
 /** The values that commands had set, with the names and the notation of the options. */
@@ -109,13 +126,17 @@ export class SetupPlan {
     });
     const list = await job.writer.client.probe(["ACL", "LIST"]);
     const users = list === undefined ? undefined : elementsOf(list).map((line) => decodeLatin1(line as Uint8Array));
-    return new SetupPlan(
-      archived,
-      { options: config ? clusterOptionsOf(config.options) : undefined, users },
-      flags,
-      admin,
-      job,
-    );
+    const source = await job.writer.client.probe(["DYNO_BACKUP", "SOURCE"]);
+    const id = source === undefined ? undefined : parse(sourceReply, JSON.parse(textOf(source))).source.cluster;
+    const cluster = { options: config ? clusterOptionsOf(config.options) : undefined, users, id };
+    const withUsers = flags.withUsers ?? (!flags.withoutUsers && isRebuild(archived, cluster, flags));
+    if (withUsers && archived.users === undefined) {
+      throw new TransferError(
+        "the archive has no users, because the backup agent wasn't allowed to run ACL LIST; " +
+          "to restore the rest, use --without-users",
+      );
+    }
+    return new SetupPlan(archived, cluster, { ...flags, withUsers }, admin, job);
   }
 
   describe(): string[] {
@@ -139,6 +160,16 @@ export class SetupPlan {
     progress.print(`restored ${amount(count, "setting")}`);
   }
 
+  /** The keys move in the background. */
+  async restoreGroups(): Promise<void> {
+    for (const name of isRebuild(this.archived, this.cluster, this.flags) ? this.archived.groups ?? [] : []) {
+      const query = new URLSearchParams({ [typeof name === "number" ? "db" : "prefix"]: String(name) });
+      const { status, body } = await this.admin.get(`/keep_together/add?${query}`);
+      const outcome = status === 200 ? "are kept together" : `aren't kept together: ${body.trim()}`;
+      this.job.progress.print(printable(`${describeGroup(name)} ${outcome}`));
+    }
+  }
+
   async restoreUsers(): Promise<void> {
     if (!this.flags.withUsers) return;
     const { writer, progress } = this.job;
@@ -151,6 +182,6 @@ export class SetupPlan {
       if (reply instanceof ErrorReply) writer.fail(`the user ${name}`, reply.text);
       else count++;
     }
-    progress.print(`restored ${amount(count, "user")}; left unchanged: ${[...unchanged].join(", ")}`);
+    if (count > 0) progress.print(`restored ${amount(count, "user")}; left unchanged: ${[...unchanged].join(", ")}`);
   }
 }

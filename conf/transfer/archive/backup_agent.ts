@@ -239,7 +239,7 @@ export class BackupAgent {
     // Each denial would appear in ACL LOG.
     if (info instanceof ErrorReply && info.text.startsWith("NOPERM")) this.#uncounted.add(control);
     const reply = await control.expect(["DYNO_BACKUP", "SOURCE"]);
-    const { source, settings, options, rules, time } = parse(sourceReply, JSON.parse(textOf(reply)));
+    const { source, settings, options, rules, groups, time } = parse(sourceReply, JSON.parse(textOf(reply)));
     source.nodes = [address, ...source.nodes.filter((node) => addressOf(node) !== addressOf(address))].slice(
       0,
       ADDRESSES_MAX,
@@ -253,7 +253,7 @@ export class BackupAgent {
       ? undefined
       : elementsOf(list).map((line) => decodeLatin1(line as Uint8Array));
     if (info instanceof Uint8Array && time !== undefined) recorder.noteCount(sum(keyCountsIn(info).values()), time);
-    const setup = { users, settings, options, rules };
+    const setup = { users, settings, options, rules, groups, cluster: source.cluster };
     if (JSON.stringify(setup) !== JSON.stringify(recorder.setup)) {
       if (users === undefined) this.#parts.notice(`not saving the users: ${textOf(list)}`);
       const barred = barredIn(rules ?? [], source.datacenter);

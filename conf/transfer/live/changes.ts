@@ -60,10 +60,7 @@ export function changesOf(name: string, args: readonly Uint8Array[], database: n
     case "flushall":
     case "flushdb":
     case "swapdb":
-      throw new Unfollowable(
-        `the source ran ${name.toUpperCase()}, which isn't passed on: the cluster may have other data. ` +
-          "Delete the imported keys, and start the import again",
-      );
+      throw refusalOfFlush(name);
   }
   const request = resolvedRequest(table, args);
   const keys = new KeyList();
@@ -72,5 +69,12 @@ export function changesOf(name: string, args: readonly Uint8Array[], database: n
   const databases = [database, otherDatabaseOf(request) ?? []].flat();
   return databases.flatMap((database) =>
     [...keys.args.subarray(0, keys.count)].map((arg) => ({ database, key: args[arg]! }))
+  );
+}
+
+export function refusalOfFlush(command: string): Unfollowable {
+  return new Unfollowable(
+    `the source ran ${command.toUpperCase()}, which isn't passed on: the cluster may have other data. ` +
+      "Delete the imported keys, and start the import again",
   );
 }

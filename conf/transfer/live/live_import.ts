@@ -23,7 +23,7 @@ const PROBE_LIFE_MS = 60_000;
 const PROBE_WAIT_MS = 100;
 
 export interface LiveOptions {
-  /** Why SCAN has to be used; undefined to try PSYNC first. */
+  /** Why SCAN has to be used; undefined for PSYNC. */
   readonly scanReason: string | undefined;
   /** False to copy each key once, with SCAN. */
   readonly followsChanges: boolean;
@@ -68,7 +68,7 @@ function describeBacklog(importers: readonly Importer[]): string {
 
 async function openImporter(server: SourceServer, job: Job, options: LiveOptions): Promise<Importer> {
   const { progress, state } = job;
-  let reason = options.scanReason;
+  const reason = options.scanReason;
   if (reason === undefined) {
     try {
       const importer = await ReplicaImporter.open(server, job, state!);
@@ -76,14 +76,14 @@ async function openImporter(server: SourceServer, job: Job, options: LiveOptions
       return importer;
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
-      reason = error.message;
+      throw new TransferError(`${error.message}; --scan imports without that, but less exactly`);
     }
   }
   const imported = options.followsChanges ? new ImportedKeys(server.name, job) : undefined;
   const importer = new ScanImporter(server, job, imported);
   const missing = options.followsChanges ? await findMissingEvents(importer.client, progress.notice) : undefined;
   if (missing !== undefined && options.untilEnd !== undefined) {
-    throw new TransferError(`${reason}; and SCAN can't follow changes: ${missing}. Set that, or use --once`);
+    throw new TransferError(`SCAN can't follow changes: ${missing}. Set that, or use --once`);
   }
   // The scan overtakes a snapshot or stream that an earlier run has stored.
   delete state?.saved.servers[server.name];

@@ -1,7 +1,7 @@
 /**
  * Follows a server that doesn't accept replicas: it lists the keys with SCAN, and learns of changes from keyspace
  * notifications. Each key that is listed or named is copied as a whole. Notifications aren't stored anywhere, so after
- * a lost connection all keys are listed again.
+ * a lost connection all keys are listed again. Flushes and function libraries have none, so they are polled.
  */
 import { Unavailable } from "../../../core/backup/errors.ts";
 import { decodeLatin1 } from "../../../core/lib/bytes.ts";
@@ -11,6 +11,7 @@ import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
 import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Job } from "../job.ts";
 import { countKeys, idOf, KeyReader, librariesOf, scanKeys } from "../keys.ts";
+import { refusalOfFlush } from "./changes.ts";
 import type { ImportedKeys } from "./imported_keys.ts";
 import type { Importer } from "./importer.ts";
 import { hasFailedOver, type SourceServer } from "./servers.ts";
@@ -94,6 +95,12 @@ export class ScanImporter implements Importer {
   #subscription: Subscription | undefined;
   /** The number of completed passes over the changed keys; 0 during a scan. */
   #passes = 0;
+  /** How often the server had run each kind of flush when the scan began, or was last asked. */
+  #flushes = new Map<string, number>();
+  /** The code of the libraries that have been copied. */
+  #libraries = new Set<string>();
+  /** When both were last polled; -Infinity makes the next pass do that. */
+  #polledAt = -Infinity;
 
   /** `imported` is undefined if the import deletes nothing. */
   constructor(server: SourceServer, job: Job, imported: ImportedKeys | undefined) {
@@ -115,12 +122,10 @@ export class ScanImporter implements Importer {
       if (this.followsChanges) this.#subscription = await retries.run(() => this.#subscribe());
       try {
         await (this.#imported?.renew(() => this.#scan(reader)) ?? this.#scan(reader));
-        for (let checkedAt = performance.now();; await sleep(POLL_MS)) {
+        for (;; await sleep(POLL_MS)) {
           await this.#copyChanged(reader);
+          if (performance.now() - this.#polledAt >= PING_MS) await this.#poll();
           this.#passes++;
-          if (performance.now() - checkedAt < PING_MS) continue;
-          await this.#checkMaster();
-          checkedAt = performance.now();
         }
       } catch (error) {
         if (!(error instanceof Unavailable)) throw error;
@@ -138,6 +143,7 @@ export class ScanImporter implements Importer {
       const subscription = this.#subscription;
       const isIntact = () => this.#passes > 0 && subscription === this.#subscription;
       for (const hasPong = subscription?.ping(); hasPong?.() === false && isIntact();) await sleep(POLL_MS);
+      this.#polledAt = -Infinity;
       // The pass that is running may have begun before the last notification.
       for (const passes = this.#passes + 2; this.#passes < passes && isIntact();) await sleep(POLL_MS);
       if (isIntact()) return;
@@ -149,21 +155,38 @@ export class ScanImporter implements Importer {
     await connection.expect(["PSUBSCRIBE", "__keyevent@*__:*"]);
     return new Subscription(connection, this.#job);
   }
-  async #checkMaster(): Promise<void> {
+  async #poll(): Promise<void> {
+    this.#polledAt = performance.now();
     const name = this.#subscription?.connection.name;
     if (name === undefined) return;
     if (await hasFailedOver(this.#server, name)) throw new Unavailable(`${name} is no longer the master`);
+    const before = this.#flushes;
+    this.#flushes = await this.#countFlushes();
+    for (const [command, count] of this.#flushes) if (count > (before.get(command) ?? 0)) throw refusalOfFlush(command);
+    await this.#copyLibraries();
+  }
+  async #countFlushes(): Promise<Map<string, number>> {
+    const info = textOf(await this.client.probe(["INFO", "commandstats"]) ?? "");
+    const lines = info.matchAll(/^cmdstat_(flushall|flushdb|swapdb):calls=(\d+)/gm);
+    return new Map(lines.map(([, command, calls]) => [command!, Number(calls)]));
+  }
+  async #copyLibraries(): Promise<void> {
+    const { selection, writer } = this.#job;
+    const codes = selection.isAll ? await librariesOf(this.client) : [];
+    await writer.writeLibraries(codes.filter((code) => !this.#libraries.has(decodeLatin1(code))));
+    this.#libraries = new Set(codes.map((code) => decodeLatin1(code)));
   }
 
   async #scan(reader: KeyReader): Promise<void> {
     const { selection, writer, progress } = this.#job;
+    if (this.followsChanges) this.#flushes = await this.#countFlushes();
     const sizes = [...await countKeys(this.client)].filter(([database]) => selection.hasDatabase(database));
     for (const [database, size] of sizes) {
       writer.checkDatabase(database);
       if (selection.pattern === "*") progress.total += size;
     }
     if (this.#imported !== undefined) this.#job.state!.begin();
-    if (selection.isAll) await writer.writeLibraries(await librariesOf(this.client));
+    await this.#copyLibraries();
     for (const [database] of sizes) {
       for await (const keys of scanKeys(this.client, database, selection.pattern)) {
         for await (const read of reader.read(database, keys)) await this.#target.copy(database, read, "written");

@@ -27,7 +27,7 @@ import {
 import { ByteWriter, concatBytes, decode, encode, NO_BYTES } from "../../lib/bytes.ts";
 import { messageOf } from "../../system/logger.ts";
 import { addressOf } from "../../system/transport.ts";
-import { type BackupSource, backupSource, clusterOptions } from "../backup_source.ts";
+import { type BackupSource, backupSource, clusterOptions, groupNames } from "../backup_source.ts";
 import { TransferError } from "../errors.ts";
 import { savedRules } from "../saved_rules.ts";
 import type { Store } from "../stores/store.ts";
@@ -57,6 +57,9 @@ const setup = object({
   settings: record(string(), string()),
   options: optional(clusterOptions),
   rules: optional(savedRules),
+  groups: optional(groupNames),
+  /** The id of the cluster. */
+  cluster: optional(string()),
 });
 const header = variant("type", [
   object({ type: literal("object"), version: number(), name: string() }),
@@ -77,7 +80,7 @@ const header = variant("type", [
 ]);
 export type Header = InferOutput<typeof header>;
 export type Tip = InferOutput<typeof tip>;
-export type Setup = Pick<InferOutput<typeof setup>, "users" | "settings" | "options" | "rules">;
+export type Setup = Omit<InferOutput<typeof setup>, "type" | "time">;
 export type ArchiveRecord = Header & { readonly body: Uint8Array };
 export type Changes = Extract<ArchiveRecord, { type: "changes" }>;
 

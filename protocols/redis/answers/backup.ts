@@ -30,6 +30,7 @@ export function backup({ args, node, client, out }: Call): void {
       ),
       options: node.settings.options && clusterOptionsOf([...node.settings.options.list()]),
       rules: savedRulesOf(node.homes?.rules ?? []),
+      groups: node.groupedKeys?.statuses.filter(({ state }) => state !== "spreading").map(({ name }) => name),
       time: Math.ceil(node.clock.wall()),
     };
     return out.bulk(encode(JSON.stringify(reply)));

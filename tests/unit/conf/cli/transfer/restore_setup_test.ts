@@ -1,0 +1,23 @@
+import { assertEquals } from "@std/assert";
+import { isRebuild } from "../../../../../conf/cli/transfer/restore_setup.ts";
+
+const DEFAULT = "user default on nopass";
+const rows = [
+  ["a new cluster", { id: "new", users: [DEFAULT] }, { isWhole: true }, true],
+  ["a node without a cluster id", { id: undefined, users: [DEFAULT] }, { isWhole: true }, true],
+  [
+    "a new cluster with the restore's user",
+    { id: "new", users: ["user ops on"] },
+    { isWhole: true, user: "ops" },
+    true,
+  ],
+  ["a new cluster with users", { id: "new", users: [DEFAULT, "user app on"] }, { isWhole: true }, false],
+  ["the archive's cluster after a flush", { id: "old", users: [DEFAULT] }, { isWhole: true }, false],
+  ["some keys in a new cluster", { id: "new", users: [DEFAULT] }, { isWhole: false }, false],
+] as const;
+
+for (const [name, cluster, flags, expected] of rows) {
+  Deno.test(`isRebuild() is ${expected} for ${name}`, () => {
+    assertEquals(isRebuild({ settings: {}, cluster: "old" }, { ...cluster, options: undefined }, flags), expected);
+  });
+}
