@@ -73,6 +73,8 @@ export class SimRedis {
   slow: { readonly name: string; readonly ms: number; runs: number } | undefined;
   #busyUntil = -Infinity;
   readonly #clock: SimClock;
+  /** What INFO reports. */
+  version = embeddedVersion.version;
   readonly #protocol = new RedisProtocol();
   readonly #engine: Engine;
   readonly #executor: RedisExecutor;
@@ -237,7 +239,7 @@ export class SimRedis {
     else if (name === "ping") out.ascii("+PONG\r\n");
     else if (name === "info" && request.argCount === 2 && decode(request.arg(1)) === "server") {
       new RespWriter(out, served.replyFormat).bulkText(
-        `redis_version:${embeddedVersion.version}\r\nrun_id:${this.#runs}\r\n`,
+        `redis_version:${this.version}\r\nrun_id:${this.#runs}\r\n`,
       );
     } else if (name === "info" && request.argCount === 2 && decode(request.arg(1)) === "cpu") {
       const text = `used_cpu_sys:0.000000\r\nused_cpu_user:${(this.#cpuMs / 1000).toFixed(6)}\r\n`;

@@ -8,6 +8,7 @@
  *                         -1 to -1024 -> names of keys (written_keys.ts)
  *
  *     dynomite:journal:281474976710655    a list of entries (kept_entries.ts)
+ *     dynomite:journal:limit              raised -> the last raised `maxmemory`, and the operator's (memory_limit.ts)
  *
  * A transaction or a script selects the database, so the connection stays in its own database whatever happens. The
  * transaction takes a quarter of the time. But a server without free memory refuses it, and still runs writes that add
@@ -108,6 +109,14 @@ export class RedisJournalCodec {
   /** Builds a script request with the row of INFO. With EVAL's row, it would count as a write and as slow. */
   #mapRequest(script: string, ...values: readonly Uint8Array[]): Request {
     return buildRequest(this.sizeRequest.command, "EVAL", script, "2", this.#key, this.#database, MAP, ...values);
+  }
+
+  // ---- The memory limit
+  get readLimitCommand(): Uint8Array {
+    return commandOf("EVAL", READ_FIELD, "2", `${this.#key}:limit`, this.#database, "raised");
+  }
+  writeLimitCommand(note: string): Uint8Array {
+    return commandOf("EVAL", WRITE, "2", `${this.#key}:limit`, this.#database, "raised", note);
   }
 
   // ---- Records

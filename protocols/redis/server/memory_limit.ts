@@ -1,7 +1,8 @@
 /**
  * Makes a server that is out of memory run writes that can't be refused any more: the rest of a committed transaction,
  * or what the primary has accepted. Redis exempts only its own master and scripts from `maxmemory`, and a script can't
- * run every command. So the limit is raised by what these writes need, and is restored in the same pipeline.
+ * run every command. So the limit is raised by what these writes need, and is restored in the same pipeline. In
+ * case that breaks off, the server first gets a note with both limits.
  *
  * An operator may set the limit at any moment, and Redis has no conditional CONFIG SET. So each change also reads the
  * value that it replaces. If this node didn't write that value, it is the operator's, and is put back.
@@ -14,6 +15,7 @@ import { noSink, type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import { commandOf } from "../wire/build_request.ts";
 import { ReplyCursor } from "../wire/reply_cursor.ts";
 import { sinkOf } from "./datastore_calls.ts";
+import type { RedisJournalCodec } from "./journal_codec.ts";
 import { settingOf } from "./server_rights.ts";
 import type { WriteLink } from "./write_link.ts";
 
@@ -34,9 +36,13 @@ export function isNearLimit({ usedBytes, limitBytes }: Memory, extraBytes: numbe
   return usedBytes <= limitBytes * (1 + DIFFERENCE) + extraBytes;
 }
 
+type LimitLink = Pick<WriteLink, "sendCommand" | "ask" | "isOpen">;
+type LimitNotes = Pick<RedisJournalCodec, "readLimitCommand" | "writeLimitCommand">;
+
 /** The `maxmemory` of a server, for all replicas that share its link. Limits are text, because they can exceed 2^53. */
 export class MemoryLimit {
-  readonly #link: Pick<WriteLink, "sendCommand" | "isOpen">;
+  readonly #link: LimitLink;
+  readonly #notes: LimitNotes;
   /** The operator's limit. */
   #wanted = "0";
   /** The server's limit, according to the replies so far. */
@@ -44,8 +50,17 @@ export class MemoryLimit {
   /** The number of changes that have no reply yet. */
   #pending = 0;
 
-  constructor(link: Pick<WriteLink, "sendCommand" | "isOpen">) {
+  constructor(link: LimitLink, notes: LimitNotes) {
     this.#link = link;
+    this.#notes = notes;
+  }
+
+  /** Restores a limit that an earlier connection has left raised. Rejects if this one ends. */
+  async onOpening(): Promise<void> {
+    const note = await this.#link.ask(this.#notes.readLimitCommand);
+    const [raised, wanted] = note.kind === ReplyKind.Error ? [] : new ReplyCursor().begin(note).text.split(" ");
+    if (wanted === undefined || settingOf(await this.#link.ask(GET)) !== raised) return;
+    await this.#link.ask(commandOf("CONFIG", "SET", "maxmemory", wanted));
   }
 
   /**
@@ -57,7 +72,10 @@ export class MemoryLimit {
     if (this.#pending === 0) this.#wanted = this.#current = String(limitBytes);
     const neededBytes = usedBytes + QUEUED_FACTOR * byteCount + SPARE_BYTES;
     const isRaised = limitBytes > 0 && this.#wanted !== "0" && Number(this.#wanted) < neededBytes;
-    if (isRaised) this.#swap(String(neededBytes));
+    if (isRaised) {
+      this.#link.sendCommand(this.#notes.writeLimitCommand(`${neededBytes} ${this.#wanted}`), noSink);
+      this.#swap(String(neededBytes));
+    }
     send();
     if (isRaised) this.#swapAtomically(this.#wanted);
     return isRaised;

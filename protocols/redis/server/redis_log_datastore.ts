@@ -28,6 +28,7 @@ import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
 import { formatAddress } from "../../../core/system/transport.ts";
 import type { RedisProtocol } from "../protocol/mod.ts";
 import { buildRequest, commandOf } from "../wire/build_request.ts";
+import { readVersion } from "../wire/datastore_version.ts";
 import { AofWaiter } from "./aof_waiter.ts";
 import { ClockCheck } from "./clock_check.ts";
 import { ExpiringKeys } from "./expiring_keys.ts";
@@ -113,6 +114,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   /** Counts the connections that have ended. */
   #endedConnections = 0;
   #hasWarned = false;
+  #isTooOld = false;
   #isClosed = false;
   #cancelRetry: (() => void) | undefined;
   #stopChecks: (() => void) | undefined;
@@ -125,7 +127,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     this.#address = formatAddress(options.address);
     const linkOptions = { ...options, handshake: codec.handshake(credentials), transactions: codec.transactions };
     this.#link = new WriteLink(linkOptions, parts, this);
-    this.#memoryLimit = new MemoryLimit(this.#link);
+    this.#memoryLimit = new MemoryLimit(this.#link, options.journalCodec);
     this.#transactions = new OwnTransactions(this.#link, options.protocol.table, codec.locksDatabase);
     this.#rights = new ServerRights(options.protocol.table, parts.logger, this.#address);
     this.#overwrites = new RecentOverwrites(() => parts.clock.wall());
@@ -400,6 +402,7 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
   async onOpening(): Promise<void> {
     this.#events.connectNow();
     const { codec } = this.#options;
+    this.#checkVersion(await this.#ask(commandOf("INFO", "server")));
     codec.readPayloadVersion(await this.#ask(codec.payloadQuery));
     await this.#clockCheck.onOpening();
     await this.#checkRights();
@@ -408,7 +411,22 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     codec.learnCalls(await this.#ask(callQuery));
     await this.#countKeys();
     await this.syncs.check();
+    await this.#memoryLimit.onOpening();
     await this.journal.opened(this.#link);
+  }
+  /** Throws if the server is older than Redis 7.0, whose commands the effects of writes use. */
+  #checkVersion(info: Reply): void {
+    const version = readVersion(info)?.version ?? "";
+    const isTooOld = parseInt(version) < 7;
+    const problem = `expected Valkey, or Redis 7.0 or later, got Redis ${version}`;
+    if (isTooOld && !this.#isTooOld) {
+      this.#parts.logger.error("datastore {datastore} isn't used: {problem}; upgrade it", {
+        datastore: this.#address,
+        problem,
+      });
+    }
+    this.#isTooOld = isTooOld;
+    if (isTooOld) throw new Error(problem);
   }
   onOpen(): void {
     this.syncs.opened();
