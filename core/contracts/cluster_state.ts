@@ -2,7 +2,18 @@
  * The state of a cluster that isn't a key: settings, users, and definitions such as function libraries and search
  * indexes. Every node has all of it (node/settings/cluster_state.ts).
  */
-import { array, boolean, type GenericSchema, nullable, number, object, optional, record, string } from "valibot";
+import {
+  array,
+  boolean,
+  type GenericSchema,
+  nullable,
+  number,
+  object,
+  optional,
+  picklist,
+  record,
+  string,
+} from "valibot";
 import type { Failure, Reply } from "../pipeline/reply.ts";
 import type { Request } from "../pipeline/request.ts";
 import type { Session } from "../pipeline/session.ts";
@@ -25,6 +36,9 @@ export const definitionsSchema: GenericSchema<readonly Definition[]> = array(obj
   since: optional(number()),
 }));
 
+const PENDING_REPAIRS = ["other", "conflicts", "gaps"] as const;
+export type PendingRepair = typeof PENDING_REPAIRS[number];
+
 /** What a node stores besides its settings and credentials, once its cluster agrees on changes. */
 export interface StoredState {
   /** In the format of node/settings/user_changes.ts. */
@@ -36,6 +50,8 @@ export interface StoredState {
   readonly applied: Readonly<Record<string, string>>;
   /** The `KeyStorage.since` of the rules whose barred keys the node has removed (node/homes/purge.ts). */
   readonly purged?: readonly number[] | undefined;
+  /** The cause of the node's pending repair (verify/auto_repair.ts). */
+  readonly repair?: PendingRepair | undefined;
 }
 export const storedStateSchema: GenericSchema<StoredState> = object({
   users: string(),
@@ -43,6 +59,7 @@ export const storedStateSchema: GenericSchema<StoredState> = object({
   isComplete: boolean(),
   applied: record(string(), string()),
   purged: optional(array(number())),
+  repair: optional(picklist(PENDING_REPAIRS)),
 });
 
 /** What a protocol needs to keep a datastore's definitions equal to the cluster's. */

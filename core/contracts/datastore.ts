@@ -215,6 +215,8 @@ export interface MessageSource {
    * publish it.
    */
   onMessage?: ((message: Request, isUnlogged?: boolean) => void) | undefined;
+  /** Set by the node. Called when the connection for those messages is lost, and again when there is a new one. */
+  onMessagesLost?: (() => void) | undefined;
   /** Subscribes to individual shard channels. Undefined if `onMessage` receives the messages of all of them. */
   readonly shardListener?: ShardListener | undefined;
   /** Set by the node: the reply to a script that publishes this message. Only the embedded engine calls it. */

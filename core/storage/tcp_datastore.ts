@@ -92,6 +92,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
 
   sessions = 0;
   onMessage: ((message: Request, isUnlogged?: boolean) => void) | undefined;
+  onMessagesLost: (() => void) | undefined;
   readonly shardListener: ShardSubscriptions | undefined;
   onChanges: ((changes: Request) => void) | undefined;
   snapshots: SnapshotService | undefined;
@@ -146,6 +147,7 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       if (request !== undefined) this.#subscription!.send(request, sink);
       return request !== undefined;
     });
+    let wasUp: boolean | undefined;
     this.#subscription = subscription && new DatastoreSubscription({
       ...options,
       ...subscription,
@@ -156,6 +158,9 @@ export class TcpDataStore extends UpstreamPool implements DataStore {
       onInterruption: (isUp) => {
         origin = "end";
         this.shardListener?.reset(isUp);
+        // Clients may have subscribed again in between.
+        if (isUp ? wasUp === false : wasUp) this.onMessagesLost?.();
+        if (isUp || wasUp) wasUp = isUp;
       },
     }, parts);
     const messages = subscription?.protocol.pubsub?.datastoreChanges;

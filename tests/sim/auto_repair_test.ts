@@ -58,6 +58,28 @@ Deno.test("a repair survives the primary that asked for it, and waits for that n
   assertEquals(new Set(await cluster.engines("GET", "a")).size, 1);
 });
 
+Deno.test("a repair survives a restart of all nodes, and then isn't repeated", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, hasDisks: true });
+  await cluster.ready();
+  await cluster.call(0, "SET", "a", 1);
+  const restartAll = async () => {
+    await Promise.all([0, 1, 2].map((node) => cluster.stop(node)));
+    await Promise.all([0, 1, 2].map((node) => cluster.restart(node)));
+  };
+  await cluster.clock.run(30_000);
+  const [, follower] = rolesOf(cluster);
+  await cluster.engine(follower, "SET", "a", "stale");
+  nodeOf(cluster, follower).autoRepair.request("a test");
+  await cluster.clock.run(1000);
+  await restartAll();
+  await repaired(cluster);
+  assertEquals(new Set(await cluster.engines("GET", "a")).size, 1);
+  assertMatch(cluster.logger.lines.join("\n"), /a repair hadn't finished/);
+  await restartAll();
+  await cluster.clock.run(5000);
+  assertEquals([0, 1, 2].map((node) => nodeOf(cluster, node).autoRepair.isPending), [false, false, false]);
+});
+
 testOrdered("a repair doesn't spread what the datastore of the primary has lost", async (start) => {
   await using cluster = await start();
   await cluster.call(0, "SET", "a", 1);

@@ -87,3 +87,24 @@ Deno.test("RESTORE reports one overwrite, and HSETEX reports fields that expire 
     ["del h", "hdel h", "hset h", "overwritten a", "restore a", "type_changed a"],
   );
 });
+
+Deno.test("subscribers of events are disconnected when the primary may have missed those of its server", async () => {
+  await using cluster = await SimCluster.start(racks(3), { delayMs: 1, hasRedis: true });
+  await cluster.ready();
+  await cluster.clock.run(3000);
+  const subscribe = (pattern: string) =>
+    Promise.all(cluster.nodes.map(async (_, node) => {
+      const client = await cluster.connect(node);
+      await client.call("PSUBSCRIBE", pattern);
+      return client;
+    }));
+  const [ofEvents, others] = [await subscribe("__keyevent@*"), await subscribe("news.*")];
+  await cluster.clock.run(500);
+  const primary = cluster.nodes.findIndex(({ running }) => running.node.logs.status.replicas[0]!.isPrimary);
+  for (const [node, isClosed] of [[(primary + 1) % 3, false], [primary, true]] as const) {
+    cluster.servers[node]!.dropSubscribers();
+    await cluster.clock.run(2000);
+    assertEquals(ofEvents.map((client) => client.ended), [isClosed, isClosed, isClosed]);
+  }
+  assertEquals(others.map((client) => client.ended), [false, false, false]);
+});

@@ -113,6 +113,7 @@ export interface StateParts {
 export class ClusterState implements StateChanges, EvictionMarks {
   /** See `StoredState.purged`. */
   purged: readonly number[];
+  repair: StoredState["repair"];
   readonly #parts: StateParts;
   readonly #definitions = new Definitions();
   readonly #applied: Map<string, string>;
@@ -142,6 +143,7 @@ export class ClusterState implements StateChanges, EvictionMarks {
     this.#definitions.merge(stored?.definitions ?? []);
     this.#applied = new Map(Object.entries(stored?.applied ?? {}));
     this.purged = stored?.purged ?? [];
+    this.repair = stored?.repair;
     this.#calls = new StateCalls({ links, clock, answer: (call, peer) => this.#answer(call, peer) });
     this.#turns = new Turns({ links, clock, id, calls: this.#calls, state: this });
     const { settings: { users }, isChangingHome } = parts;
@@ -190,7 +192,8 @@ export class ClusterState implements StateChanges, EvictionMarks {
     const { isComplete } = this;
     const [users, definitions] = [this.#parts.settings.users.changes, this.#definitions.all];
     const [applied, purged] = [Object.fromEntries(this.#applied), this.purged.length > 0 && { purged: this.purged }];
-    return this.isActive ? { users, definitions, isComplete, applied, ...purged } : undefined;
+    const repair = this.repair && { repair: this.repair };
+    return this.isActive ? { users, definitions, isComplete, applied, ...purged, ...repair } : undefined;
   }
 
   /** To be called at the start, when the configured users are loaded, and before any peer is connected. */
@@ -200,8 +203,9 @@ export class ClusterState implements StateChanges, EvictionMarks {
     this.#useHomes();
   }
   /** Merges the state in the cluster map. A server may return that after peers have connected. */
-  adopt({ definitions, applied, isComplete, purged = this.purged }: StoredState): void {
+  adopt({ definitions, applied, isComplete, purged = this.purged, repair }: StoredState): void {
     this.purged = purged;
+    this.repair ??= repair;
     if (this.#stage !== "voting") this.#stage = isComplete ? "voting" : "learning";
     for (const [label, note] of Object.entries(applied)) this.#applied.set(label, note);
     this.#mergeDefinitions(definitions);

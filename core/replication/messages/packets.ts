@@ -17,8 +17,8 @@ export function isWrite({ receiver }: Dependency): boolean {
   return receiver === WRITE;
 }
 
-/** What a node's subscribers may have missed. */
-export const Loss = { KeyspaceEvents: 0, Any: 1 } as const;
+/** What a node's subscribers may have missed. `ServerEvents` can include the first keyspace event ever. */
+export const Loss = { KeyspaceEvents: 0, Any: 1, ServerEvents: 2 } as const;
 export type Loss = typeof Loss[keyof typeof Loss];
 
 /** The unit that an outbox numbers and resends. */
@@ -29,6 +29,8 @@ export type DeliveryRecord =
   | { readonly type: "barrier"; dependencies: readonly Dependency[] }
   /** A node hasn't confirmed the sender's subscriptions, so none should rely on them for a while. */
   | { readonly type: "wantsAll" }
+  /** The sender's server may have published keyspace events that it didn't receive. */
+  | { readonly type: "lostEvents" }
   /** Asks for `drained`, once all messages that the receiver has sent are delivered. */
   | { readonly type: "drain"; readonly id: number }
   | { readonly type: "drained"; readonly id: number }
@@ -146,6 +148,7 @@ const record = union<DeliveryRecord>({
   progress: { ...session, version: list(entryId), isCaughtUp: flag, isFinal: flag, lacksEvents: flag },
   await: session,
   merged: { ...session, version: list(entryId), end: entryId },
+  lostEvents: {},
 });
 
 export const packet: Codec<Packet> = struct<Packet>({

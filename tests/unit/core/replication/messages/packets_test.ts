@@ -17,6 +17,7 @@ const records: { [Type in DeliveryRecord["type"]]: RecordOf<Type> } = {
   message: { type: "message", frame: encode("PUBLISH a b"), ageMs: 300 },
   barrier: { type: "barrier", dependencies },
   wantsAll: { type: "wantsAll" },
+  lostEvents: { type: "lostEvents" },
   drain: { type: "drain", id: 8 },
   drained: { type: "drained", id: 9 },
   poll: { type: "poll", log: 6 },
