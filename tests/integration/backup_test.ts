@@ -152,12 +152,14 @@ Deno.test("backup and restore work where the only port wants a client certificat
     tls_cert_file: tlsCertFile,
     tls_key_file: tlsKeyFile,
     tls_client_ca_file: authorities,
+    admin_token: "the-token-of-this-test",
   };
   const lines = Object.entries(options).map(([key, value]) => `  ${key}: ${value}\n`);
   await Deno.writeTextFile(`${folder.path}/node.yml`, `dyn_o_mite:\n${lines.join("")}`);
   await using _ = await Program.start(["-c", "node.yml"], folder.path);
   await folder.output("backup", "b.rdb", "-c", "node.yml", "--timeout=60000");
   const restore = ["restore", "b.rdb", ...statsOf({ statsUrl: stats }), "--tls", "--ca-file", authorities];
+  restore.push("--token", options.admin_token);
   assertMatch(await folder.error(...restore), /--cert-file/);
   await folder.output(...restore, "--cert-file", tlsCertFile, "--key-file", tlsKeyFile);
 });

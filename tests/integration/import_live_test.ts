@@ -407,10 +407,7 @@ testWith(["redis-server"], "an import isn't a replica for WAIT, FAILOVER or min-
   using source = await RespClient.connect(master.port);
   using client = await RespClient.connect(node.port);
   await source.call("CONFIG", "SET", "min-replicas-to-write", 1);
-  assertMatch(
-    await folder.output("import", urlOf(master), ...statsOf(node), "--once"),
-    /SCAN: .*min-replicas-to-write/,
-  );
+  assertMatch(await folder.error("import", urlOf(master), ...statsOf(node), "--once"), /min-replicas-to-write.*--scan/);
   await source.call("CONFIG", "SET", "min-replicas-to-write", 0);
   await using running = folder.start("import", urlOf(master), ...statsOf(node));
   const arrives = (value: string) =>
