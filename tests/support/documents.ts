@@ -60,6 +60,8 @@ import internalsHealth from "../../docs/internals/health.md" with { type: "text"
 import internalsStalls from "../../docs/internals/stalls.md" with { type: "text" };
 import internalsState from "../../docs/internals/state.md" with { type: "text" };
 import internalsHomes from "../../docs/internals/homes.md" with { type: "text" };
+import internalsFailover from "../../docs/internals/failover.md" with { type: "text" };
+import internalsResidency from "../../docs/internals/residency.md" with { type: "text" };
 import internalsLog from "../../docs/internals/log.md" with { type: "text" };
 import internalsPlacement from "../../docs/internals/placement.md" with { type: "text" };
 import internalsRingChanges from "../../docs/internals/ring-changes.md" with { type: "text" };
@@ -137,6 +139,8 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/internals/stalls.md": internalsStalls,
   "docs/internals/state.md": internalsState,
   "docs/internals/homes.md": internalsHomes,
+  "docs/internals/failover.md": internalsFailover,
+  "docs/internals/residency.md": internalsResidency,
   "docs/internals/log.md": internalsLog,
   "docs/internals/ring-changes.md": internalsRingChanges,
   "docs/internals/placement.md": internalsPlacement,

@@ -333,7 +333,7 @@ export class LogReplica implements SharedReplica {
   receive(from: number, message: Message): void {
     switch (message.type) {
       case "append":
-        return this.follower.onAppend(from, forGuest(this, message));
+        return this.follower.onAppend(from, this.isLearner ? forGuest(this, message) : message);
       case "rejoin":
         return this.follower.onRejoin(from, message.epoch);
       case "shared":
