@@ -41,9 +41,9 @@ export class GuardedLink extends DatastoreLink {
       this.#halt(error);
     }
   }
-  override read(command: ClientCommand, call: DatastoreCall): void {
+  override read(command: ClientCommand, call: DatastoreCall, isExclusive?: boolean): void {
     try {
-      super.read(command, call);
+      super.read(command, call, isExclusive);
     } catch (error) {
       this.#halt(error);
     }

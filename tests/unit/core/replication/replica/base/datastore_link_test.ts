@@ -1,7 +1,8 @@
 import { assertEquals } from "@std/assert";
 import { CommandKind } from "../../../../../../core/effects/effect.ts";
 import { EffectList } from "../../../../../../core/effects/effect_list.ts";
-import { DatastoreCall, DatastoreLink } from "../../../../../../core/replication/replica/base/datastore_link.ts";
+import { DatastoreCall } from "../../../../../../core/replication/replica/base/datastore_link.ts";
+import { GuardedLink } from "../../../../../../core/replication/replica/base/guarded_link.ts";
 import type { ApplyTask, ExecuteTask } from "../../../../../../core/effects/replica_datastore.ts";
 import { Reply } from "../../../../../../core/pipeline/reply.ts";
 import { MemoryDatastore } from "../../../../../support/memory_datastore.ts";
@@ -12,6 +13,7 @@ class SlowDatastore extends MemoryDatastore {
   override execute = ((_command: unknown, task: ExecuteTask) => {
     this.waiting.push(() => task.executed(new Reply(), new EffectList()));
   }) as never;
+  override read = this.execute;
   override apply = ((_effects: EffectList, task: ApplyTask) => {
     this.waiting.push(() => task.applied(false));
   }) as never;
@@ -34,7 +36,7 @@ const command = {
 function setUp() {
   const datastore = new SlowDatastore();
   const clock = { now: 100 };
-  const link = new DatastoreLink(datastore, () => clock.now);
+  const link = new GuardedLink(datastore, () => clock.now, { damaged() {}, halt() {} });
   const events: string[] = [];
   class Call extends DatastoreCall {
     constructor(readonly name: string) {
@@ -112,4 +114,14 @@ Deno.test("DatastoreLink.hold() defers tasks until they are released, or a barri
   assertEquals(link.hold(), false);
   clock.now += 1000;
   assertEquals(link.hold(), true);
+});
+
+Deno.test("DatastoreLink.read() defers later tasks until its answer, if it is exclusive", () => {
+  for (const isExclusive of [false, true]) {
+    const { datastore, link, events, call } = setUp();
+    link.read(command, call("read"), isExclusive);
+    link.inOrder(() => events.push("write"));
+    datastore.answer();
+    assertEquals(events, isExclusive ? ["read", "write"] : ["write", "read"]);
+  }
 });
