@@ -119,9 +119,11 @@ testOrdered("a repair loses no write of either datacenter", async (start) => {
 Deno.test("conflicts beyond the limit are repaired, at a bounded rate", async () => {
   await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], { delayMs: 1 });
   await cluster.clock.run(3000);
-  const { logs, autoRepair } = nodeOf(cluster, 0);
-  for (let i = 0; i < 100_000; i++) {
-    logs.status.replicas[0]!.datacenters.conflicts.settle(nameOf(0, `due${i}`), Infinity);
+  const { autoRepair } = nodeOf(cluster, 0);
+  // A datacenter with room for its conflicts would sort the lists by itself.
+  for (const node of [0, 1]) {
+    const { conflicts } = nodeOf(cluster, node).logs.status.replicas[0]!.datacenters;
+    for (let i = 0; i < 100_000; i++) conflicts.settle(nameOf(0, `due${i}`), Infinity, 3_600_000);
   }
   const keys = Array.from({ length: 3000 }, (_, i) => `list${i}`);
   cluster.cut(0, 1);
