@@ -65,6 +65,14 @@ export class FailoverChecks implements FailoverHost {
     const mayUseAny = this.#finder.hasScript && this.#rules.values().some((one) => this.#guardBy(one) === "witnessed");
     return mayUseAny ? "witnessed" : undefined;
   }
+  mayHaveUsedLost(command: ClientCommand): boolean {
+    if (command.step !== undefined || !OF_CLIENTS.has(command.kind)) return false;
+    const own = this.#own;
+    const isLost = (rule: HomeRule) =>
+      rule.failover!.stale.includes(own) ||
+      (writerOf(rule) === own && rule.isMoving && (rule.closure === "isolated" || rule.skipped.includes(own)));
+    return this.#rules.values().some(isLost) && this.#find(command) === undefined && this.#finder.hasScript;
+  }
   #guardBy({ home, isMoving }: HomeRule): Guard {
     return !isMoving && home === this.#own ? "witnessed" : "closed";
   }

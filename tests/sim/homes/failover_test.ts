@@ -59,6 +59,19 @@ testInRegions("a home that is cut off stops, and its unacknowledged writes leave
   assertEquals(await call(us, "LPOP jobs"), "b");
 });
 
+testInRegions("a home that is cut off acknowledges no script with an undeclared key", SMALL, async (world) => {
+  const [eu] = await begin(world);
+  await paste(eu, "dynomite merge m:");
+  const script = "EVAL return(redis.call('INCR','count')) 1 m:key";
+  assertEquals(await call(eu, script), "1");
+  world.cut("eu");
+  assertMatch(await call(eu, script), /it may have been done/);
+  await world.sleep(5000);
+  world.cut();
+  await untilHealed(world);
+  await assertCopies(world, "GET count", "1");
+});
+
 testInRegions("an unacknowledged flush is undone", SMALL, async (world) => {
   const [eu, us] = await begin(world);
   await call(eu, "SET a 1", "SET b 2");

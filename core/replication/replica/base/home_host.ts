@@ -55,6 +55,8 @@ export interface FailoverHost {
   readonly isInRound: boolean;
   /** What the primary does with the command, which is borrowed. Undefined if it has no keys of such a rule. */
   guardOf(command: ClientCommand): Guard | undefined;
+  /** True for a script, which is borrowed, whose earlier attempt may have used keys that have been taken away since. */
+  mayHaveUsedLost(command: ClientCommand): boolean;
   /** True if the command, which is borrowed, has only keys of such rules, and so is sent again wherever they open. */
   follows(command: ClientCommand): boolean;
   /** The tag for a transaction at `home` with these keys. */
