@@ -29,7 +29,8 @@ export interface SetupFlags {
 export interface ClusterSetup {
   readonly options: ClusterOptions | undefined;
   readonly users: readonly string[] | undefined;
-  readonly id?: string | undefined;
+  /** Null if the cluster has no id. */
+  readonly id?: string | null | undefined;
 }
 
 /**
@@ -38,7 +39,9 @@ export interface ClusterSetup {
  */
 export function isRebuild(archived: Setup, cluster: ClusterSetup, flags: SetupFlags): boolean {
   const hasOwnUsers = rulesOf(cluster.users ?? []).keys().some((name) => !protectedUsers(flags).has(name));
-  return flags.isWhole === true && !hasOwnUsers && (cluster.id === undefined || cluster.id !== archived.cluster);
+  // An agent that saved no groups didn't save the cluster's id either.
+  const isOther = archived.groups !== undefined && cluster.id !== undefined && cluster.id !== archived.cluster;
+  return flags.isWhole === true && !hasOwnUsers && isOther;
 }
 
 /** The values that commands had set, with the names and the notation of the options. */
@@ -127,7 +130,7 @@ export class SetupPlan {
     const list = await job.writer.client.probe(["ACL", "LIST"]);
     const users = list === undefined ? undefined : elementsOf(list).map((line) => decodeLatin1(line as Uint8Array));
     const source = await job.writer.client.probe(["DYNO_BACKUP", "SOURCE"]);
-    const id = source === undefined ? undefined : parse(sourceReply, JSON.parse(textOf(source))).source.cluster;
+    const id = source === undefined ? undefined : parse(sourceReply, JSON.parse(textOf(source))).source.cluster ?? null;
     const cluster = { options: config ? clusterOptionsOf(config.options) : undefined, users, id };
     const withUsers = flags.withUsers ?? (!flags.withoutUsers && isRebuild(archived, cluster, flags));
     if (withUsers && archived.users === undefined) {

@@ -4,7 +4,7 @@
  *
  *     delete    the primaries delete the keys, in this datacenter only
  *     drop      the logs drop their entries up to those deletions, once the other datacenters have them
- *     rewrite   the datastore writes its files anew
+ *     rewrite   the datastore rewrites its files
  *
  * The node stores for which rules it has done that, so it starts over after a restart.
  */

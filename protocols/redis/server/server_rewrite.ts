@@ -1,4 +1,4 @@
-/** Makes a Redis server write its files anew, so that they no longer have the keys that it has deleted. */
+/** Makes a Redis server rewrite its files, so that they no longer have the keys that it has deleted. */
 import type { Rewrite } from "../../../core/effects/replica_datastore.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
@@ -13,7 +13,7 @@ const files = [
     hasFailed: /^rdb_last_bgsave_status:err/m,
   },
 ] as const;
-const WRITING = "its server is writing its files anew";
+const WRITING = "its server is rewriting its files";
 
 export class ServerRewrite implements Rewrite {
   readonly #ask: (command: Uint8Array) => Promise<Reply>;
@@ -28,7 +28,7 @@ export class ServerRewrite implements Rewrite {
   advance(): Promise<string | undefined> {
     return this.#advance().catch((error) => {
       this.#begunCount = 0;
-      return `its server can't write its files anew: ${error.message}`;
+      return `its server can't rewrite its files: ${error.message}`;
     });
   }
   async #advance(): Promise<string | undefined> {

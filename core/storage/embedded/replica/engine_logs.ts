@@ -112,7 +112,7 @@ export abstract class EngineLogs implements EmbeddedReplicas {
       const { problem } = file!.condition;
       if (problem !== undefined || file!.condition.isFull) return "its disk is full or fails";
       if (file!.compactionPauseMs === undefined) file!.compact();
-      return "it is writing its data file anew";
+      return "it is rewriting its data file";
     };
     return file && { advance: () => Promise.try(advance).catch(messageOf) };
   }

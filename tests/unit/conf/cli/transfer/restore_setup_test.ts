@@ -4,7 +4,8 @@ import { isRebuild } from "../../../../../conf/cli/transfer/restore_setup.ts";
 const DEFAULT = "user default on nopass";
 const rows = [
   ["a new cluster", { id: "new", users: [DEFAULT] }, { isWhole: true }, true],
-  ["a node without a cluster id", { id: undefined, users: [DEFAULT] }, { isWhole: true }, true],
+  ["a node without a cluster id", { id: null, users: [DEFAULT] }, { isWhole: true }, true],
+  ["a cluster that doesn't tell its id", { id: undefined, users: [DEFAULT] }, { isWhole: true }, false],
   [
     "a new cluster with the restore's user",
     { id: "new", users: ["user ops on"] },
@@ -18,6 +19,16 @@ const rows = [
 
 for (const [name, cluster, flags, expected] of rows) {
   Deno.test(`isRebuild() is ${expected} for ${name}`, () => {
-    assertEquals(isRebuild({ settings: {}, cluster: "old" }, { ...cluster, options: undefined }, flags), expected);
+    assertEquals(
+      isRebuild({ settings: {}, cluster: "old", groups: [] }, { ...cluster, options: undefined }, flags),
+      expected,
+    );
   });
 }
+
+Deno.test("isRebuild() is false for an archive that doesn't name its cluster", () => {
+  assertEquals(
+    isRebuild({ settings: {} }, { id: "any", users: [DEFAULT], options: undefined }, { isWhole: true }),
+    false,
+  );
+});
