@@ -4,7 +4,7 @@ import { fileNameOf } from "../../cluster/files.ts";
 import { ClusterError, planCluster, type PlannedNode } from "../../cluster/plan.ts";
 import type { WrittenNode } from "../../cluster/write.ts";
 import { NodeProcess } from "../../cli/process/node_process.ts";
-import { AdminClient } from "../../cli/shared/admin_client.ts";
+import { AdminClient, AdminError } from "../../cli/shared/admin_client.ts";
 import { EventLog, type LoggedNode } from "./event_log.ts";
 import { nameOf } from "./names.ts";
 import { DemoNetwork } from "./network.ts";
@@ -13,7 +13,7 @@ import { sleep } from "../../../core/system/clock.ts";
 
 const START_MS = 120_000;
 const COPIES_MAX = 7;
-const POLL_MS = 50;
+const POLL_MS = 200;
 const START_LINES_MAX = 50;
 /** A node that takes longer to answer its last requests is killed. */
 const STOP_MS = 5_000;
@@ -90,12 +90,21 @@ export class Demo {
       if (failed !== undefined) {
         throw new ClusterError([`${failed.name} failed to start:`, ...failed.startLog].join("\n"));
       }
-      const areReady = await Promise.all(this.nodes.map((node) => isConnected(node.plan, this.nodes.length - 1)));
-      if (areReady.every((isReady) => isReady)) return;
+      const { done } = await this.#problems().next();
+      if (done) return;
       if (performance.now() > deadline) {
-        throw new ClusterError(`the nodes weren't ready within ${START_MS / 1000} s`);
+        const problems = await Array.fromAsync(this.#problems());
+        throw new ClusterError([`the nodes weren't ready within ${START_MS / 1000} s`, ...problems].join("\n  "));
       }
       await sleep(POLL_MS);
+    }
+  }
+
+  /** Asks one node at a time, since requests take CPU time from nodes that are starting. */
+  async *#problems(): AsyncGenerator<string> {
+    for (const { name, plan } of this.nodes.toReversed()) {
+      const problem = await findProblem(plan, this.nodes.length - 1);
+      if (problem !== undefined) yield `${name}: ${problem}`;
     }
   }
 
@@ -137,13 +146,15 @@ function describeNode(node: PlannedNode, nodes: readonly PlannedNode[], data: st
   }`;
 }
 
-/** True if the node is ready and connected to `peers` other nodes. */
-async function isConnected(plan: WrittenNode, peers: number): Promise<boolean> {
-  const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(plan).stats }, { timeoutMs: 2_000 });
+/** Undefined if the node is ready and connected to `peers` other nodes. */
+async function findProblem(plan: WrittenNode, peers: number): Promise<string | undefined> {
+  const client = new AdminClient({ kind: "tcp", host: "127.0.0.1", port: portsOf(plan).stats }, { timeoutMs: 10_000 });
   try {
     await client.getText("/readyz");
-    return JSON.parse(await client.getText("/info")).dyn_o_mite.peer_connections >= peers;
-  } catch {
-    return false;
+    const connected = JSON.parse(await client.getText("/info")).dyn_o_mite.peer_connections;
+    return connected >= peers ? undefined : `connected to ${connected} of ${peers} other nodes`;
+  } catch (error) {
+    if (!(error instanceof AdminError)) throw error;
+    return error.message;
   }
 }
