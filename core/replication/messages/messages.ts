@@ -582,7 +582,7 @@ export type Outcome =
   | { readonly type: "refused" }
   /** Not executed: a cross-shard transaction has held a lock on one of the keys for too long. */
   | { readonly type: "locked" }
-  /** A `detailed` request is waiting for a locked key. Requests of other clients needn't wait for its final outcome. */
+  /** The request waits for a locked key or for other datacenters. Those of other clients needn't wait for it. */
   | { readonly type: "queued" }
   /** Not executed: one of the keys has another home, or is moving. The rule has reached the coordinator by now. */
   | { readonly type: "notAtHome" }

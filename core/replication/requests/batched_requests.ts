@@ -207,7 +207,7 @@ export class BatchedRequests implements Flushable {
     const target = coordinator.batchedTarget;
     if (target === undefined && coordinator.awaitsElection) return coordinator.replica!.election.start();
     if (!this.#mayFollow(target ?? UNSENT)) {
-      if (this.#sentCount === 0) coordinator.passQueued();
+      if (this.#sentCount === 0 || this.#sentTo === target) coordinator.passQueued();
       return;
     }
     if (target === undefined) {

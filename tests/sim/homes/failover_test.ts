@@ -31,6 +31,30 @@ async function assertCopies(world: Regions, command: string, expected: string): 
 }
 const between = (one: Machine, other: Machine) => (a: Machine, b: Machine) => a === one && b === other;
 
+testInRegions("merged keys don't wait for other clients' requests during a round", {
+  nodes: { eu: 3, us: 1, ap: 1 },
+  isExact: true,
+}, async (world) => {
+  const [, us] = await begin(world);
+  await paste(us, "dynomite home db: us --then ap,eu");
+  await paste(us, "dynomite merge free:");
+  world.cut("us");
+  const end = world.clock.now() + 5000;
+  const repeat = async (task: () => Promise<unknown>) => {
+    while (world.clock.now() < end) await Promise.all([task(), world.sleep(50)]);
+  };
+  await Promise.all(
+    world.in("eu").flatMap((machine) => [
+      repeat(() => call(machine, "INCR jobs")),
+      repeat(async () => {
+        const [reply, roundTrips] = await world.timed(() => call(machine, "INCR free:n"));
+        assertMatch(reply, /^\d+$/);
+        assertLess(roundTrips * ROUND_TRIP_MS, 100);
+      }),
+    ]),
+  );
+});
+
 testInRegions("a home that is cut off stops, and its unacknowledged writes leave no trace", SMALL, async (world) => {
   const [eu, us, ap] = await begin(world);
   const [reply, roundTrips] = await world.timed(() => call(eu, "RPUSH jobs a b c", "SET kept 1 EX 1000"));

@@ -127,6 +127,9 @@ export class WaitingReplies {
   get other(): UnbatchedReply | undefined {
     return this.#others[this.#ring.headIndex];
   }
+  get unbatched(): UnbatchedRequest[] {
+    return this.#others.filter((other) => other !== undefined);
+  }
   /** The first replies, up to `max`, that can be sent together. The bytes are borrowed until `remove`. */
   first(max: number): ReadyReplies {
     let count = 0;
