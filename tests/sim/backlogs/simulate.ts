@@ -102,7 +102,9 @@ const valueOf = (region: string, round: number) => `${region}${round}`.padEnd(VA
 /** Each returns false if a write is refused that may be. */
 const loaders: Readonly<Record<Load, (world: OutageWorld, region: string, round: number) => Promise<boolean>>> = {
   async overwrites(world, region, round) {
-    await world.set(region, `m:page${world.random.below(8)}`, world.chance(0.1) ? null : valueOf(region, round));
+    // A backlog may have the last value of each key from each datacenter.
+    const pages = Object.keys(world.plan.nodes).length > 2 ? 5 : 8;
+    await world.set(region, `m:page${world.random.below(pages)}`, world.chance(0.1) ? null : valueOf(region, round));
     return true;
   },
   async homes(world, region, round) {
