@@ -9,6 +9,7 @@
  *     request     ?  *  #rank  !            any datacenter with a better value answers; ! if it must be in one piece
  *     snapshot    7:120  9:300  #rank  +    the entries that the value includes; + if it takes further changes
  *     part        ?  ~  0                   of a large value, whose snapshot also has ~ (large_snapshots.ts)
+ *     conflict    ?  ^  #rank               precedes the entries that cause it, for this datacenter's next primary
  *     reminder    ?  =  #timestamp          a primary that has begun after that may have forgotten a conflict
  *     adoption    ?  +  7:121               a stream now has the order of that snapshot (append_orders.ts)
  *
@@ -41,6 +42,7 @@ export function lowRankOf({ timestamp }: EntryHead): number {
 const ANY_DATACENTER = "*";
 const ADOPTED = "+";
 const REMINDED = "=";
+const CONFLICT = "^";
 const WHOLE = "!";
 const RANK_PREFIX = "#";
 const TAKES_CHANGES = "+";
@@ -101,6 +103,13 @@ export function remindedIn(effect: Effect): number | undefined {
 }
 export function reminderOf(timestamp: number): string[] {
   return [SNAPSHOT_REQUEST, REMINDED, RANK_PREFIX + timestamp];
+}
+/** The rank that a conflict has left the value with; undefined for other effects. */
+export function conflictIn(effect: Effect): number | undefined {
+  return isRequest(effect) && effect.elements[1] === CONFLICT ? rankOf(effect) : undefined;
+}
+export function conflictOf(rank: number): string[] {
+  return [SNAPSHOT_REQUEST, CONFLICT, RANK_PREFIX + rank];
 }
 export function partElements(index: number): string[] {
   return [SNAPSHOT_REQUEST, STAGED, String(index)];

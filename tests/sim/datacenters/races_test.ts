@@ -17,6 +17,16 @@ const FIELD = "FIELDS 1 f";
  */
 type Race = string;
 
+/** A snapshot decides whether these keep their expiry times. */
+const EXPIRING: readonly Race[] = [
+  `SADD % m | DEL %; SADD % n | EXPIREAT % ${T}; SADD % n`,
+  `SADD % m; EXPIREAT % ${T} | SADD % n | SREM % m`,
+  `SADD % m; EXPIREAT % ${T} | SREM % m | SADD % n`,
+];
+
+/** Unlike one datastore, the datacenters keep this expiry time, because the increment's client sets none. */
+const RESET: Race = `SET % 5 EXAT ${T} | DEL % | INCR %`;
+
 /** The entries decide these. */
 const DECIDED: readonly Race[] = [
   `SET % 0 | DEL % | SET % 1 XX EXAT ${T}`,
@@ -130,6 +140,10 @@ function start(plan: Partial<Plan>): Promise<Datacenters> {
   return Datacenters.start({ ...defaults, ...plan }, 1, new SeededRandom(1));
 }
 
+async function failOverAll(world: Datacenters): Promise<void> {
+  for (const datacenter of world.numbers) await world.failOver(datacenter);
+}
+
 async function run(world: Datacenters, datacenter: number, step: string, key: string): Promise<string> {
   const commands = step.replaceAll("%", key).split(";").map((command) => command.trim()).filter(Boolean);
   if (commands.length === 0) return "";
@@ -153,8 +167,11 @@ async function read(world: Datacenters, datacenter: number, key: string): Promis
   return values.join("; ");
 }
 
-/** Each race runs with either datacenter first, and in only one. `meanwhile` runs before the cut ends. */
-async function check(world: Datacenters, races: readonly Race[], meanwhile?: () => Promise<void>): Promise<void> {
+/** What happens before the cut begins, before it ends, and right after that. */
+type Events = Partial<Record<"before" | "meanwhile" | "afterwards", () => Promise<void>>>;
+
+/** Each race runs with either datacenter first, and in only one. */
+async function check(world: Datacenters, races: readonly Race[], events: Events = {}): Promise<void> {
   const { clock } = world.cluster;
   const steps = races.map((race) => race.split("|"));
   const keyOf = (race: number, first: number | "alone") => `{${race}-${first}}`;
@@ -163,6 +180,7 @@ async function check(world: Datacenters, races: readonly Race[], meanwhile?: () 
     for (const first of firsts) await run(world, 0, before!, keyOf(i, first));
   }
   await clock.run(500);
+  await events.before?.();
   for (const datacenter of world.numbers) world.isolate(datacenter);
   for (const [i, [, ...writes]] of steps.entries()) {
     for (const [turn, write] of writes.entries()) {
@@ -170,8 +188,10 @@ async function check(world: Datacenters, races: readonly Race[], meanwhile?: () 
       if (turn === 0 || !STALE_TOKENS.includes(races[i]!)) await run(world, 0, write, keyOf(i, "alone"));
     }
   }
-  await meanwhile?.();
+  if (races.includes(RESET)) await run(world, 0, `EXPIREAT % ${T}`, keyOf(races.indexOf(RESET), "alone"));
+  await events.meanwhile?.();
   world.heal();
+  await events.afterwards?.();
   await clock.run(8000);
   const wrong: string[] = [];
   for (const [i, race] of races.entries()) {
@@ -204,10 +224,26 @@ Deno.test("conditions are tested again in front of Redis", async () => {
 
 Deno.test("new primaries test the conditions of their predecessors", async () => {
   await using world = await start({ racks: 3 });
-  await check(world, [...DECIDED, ...LATER_COMMANDS], async () => {
-    for (const datacenter of world.numbers) await world.failOver(datacenter);
-  });
+  await check(world, [...DECIDED, ...LATER_COMMANDS], { meanwhile: () => failOverAll(world) });
 });
+
+for (const failing of [[0], [1], [0, 1]]) {
+  Deno.test(`conflicts are settled although the primaries that found them fail: ${failing}`, async () => {
+    await using world = await start({ racks: 3 });
+    const { clock, nodes } = world.cluster;
+    const hasConflicts = () =>
+      nodes.some(({ running }) => running.node.logs.status.replicas[0]!.datacenters.unsettledKeys > 0);
+    await check(world, [...SETTLED, ...EXPIRING, RESET], {
+      // The new primaries haven't seen the first steps.
+      before: () => clock.run(5000).then(() => failOverAll(world)),
+      async afterwards() {
+        await clock.until(hasConflicts);
+        await clock.run(100);
+        for (const datacenter of failing) await world.failOver(datacenter);
+      },
+    });
+  });
+}
 
 Deno.test("conditions are tested again in three datacenters", async () => {
   await using world = await start({ datacenters: 3 });

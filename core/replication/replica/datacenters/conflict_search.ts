@@ -1,6 +1,7 @@
 /**
- * Finds the conflicts that earlier primaries have left unsettled. A primary keeps them only in memory, so its successor
- * searches the log. It goes backwards, so that a snapshot is seen before the changes that it settled.
+ * Finds the conflicts that earlier primaries have left unsettled. It goes backwards through the log, so that a snapshot
+ * is seen before the changes that it settled. A primary logs the conflicts that it finds while merging. Those that it
+ * finds later, and those of a primary of 0.7, are inferred from the changes.
  *
  * The search doesn't look at parts (log/part_history.ts), so it also settles keys whose changes were merged.
  */
@@ -12,7 +13,7 @@ import { datacenterOf } from "../../cluster/epochs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
 import { isOrdered, namesOf, sumOf } from "../../log/merge.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
-import { adoptedIn, isRequest, partIndexOf, Rank, readRequest, remindedIn } from "../../log/ranks.ts";
+import { adoptedIn, conflictIn, isRequest, partIndexOf, Rank, readRequest, remindedIn } from "../../log/ranks.ts";
 import { FoundKeys, SettledKeys } from "./searched_keys.ts";
 
 /** The most entries that are searched per heartbeat interval, and the time limit: entries can be large. */
@@ -122,6 +123,8 @@ export class ConflictSearch {
       if (!this.#settled.has(name)) return this.#findings.missed(name, effect, entry.id);
       return void this.#settled.set(name, false);
     }
+    const conflict = conflictIn(effect);
+    if (conflict !== undefined) return void (isOwn && !this.#settled.has(name) && this.#findings.add(name, conflict));
     // It stands for a change that this datacenter couldn't derive (residency/barred_keys.ts).
     if (remindedIn(effect) === 0 && !this.#settled.has(name)) return this.#findings.add(name, Rank.Unknown);
     if (this.#settled.has(name) || (adoptedIn(effect) ?? remindedIn(effect) ?? partIndexOf(effect)) !== undefined) {
