@@ -22,6 +22,8 @@ const SEVERITY_MAX = 5;
 const STEP_MAX = 0.6;
 /** A fault that comes and goes within this time counts as one. */
 const LASTING_PERIODS = 6;
+/** The level at which a fault has come again. Any shared machine has hiccups, which would never let it end. */
+const RELAPSE_LEVEL = 0.5;
 
 /**
  * The part of a round trip's delay that work doesn't explain. It has passed the event loops of `nodes`, and a link or a
@@ -53,6 +55,6 @@ export class Symptom {
     this.#sampledAt = now;
     if (value <= limit) return;
     this.value = Math.round(value);
-    if (this.#level > 1 || this.isPresent(now)) this.#until = now + LASTING_PERIODS;
+    if (this.#level > (this.isPresent(now) ? RELAPSE_LEVEL : 1)) this.#until = now + LASTING_PERIODS;
   }
 }

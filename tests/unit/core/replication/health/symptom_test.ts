@@ -28,6 +28,11 @@ Deno.test("Symptom begins the sooner the worse a fault is, and ends after six go
   }
 });
 
+Deno.test("Symptom ends although a hiccup follows every few periods", () => {
+  const presence = presenceOf("99999" + `${"0".repeat(39)}9`.repeat(4), 0.1);
+  assertEquals(presence.replaceAll(/#+/g, "#").replaceAll(/\.+/g, "."), ".#.");
+});
+
 Deno.test("Symptom keeps the last value that was above the limit", () => {
   const symptom = new Symptom();
   for (const value of [30, 20.4, 5]) symptom.add(value, 10, 0);
