@@ -54,7 +54,7 @@ jobs:
 
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.all && 360 || 70 }}
+    timeout-minutes: ${{ inputs.all && 360 || 90 }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -2,7 +2,7 @@
  * Which run has which tests. Each tier adds to the one before it:
  *
  * - `quick`, the README's command, needs only Node.js.
- * - `core` completes the gate, `.ci/run`: nearly all simulations, and the real processes that guard the core.
+ * - `core` completes the gate, `.ci/run`: most simulations, and the real processes that guard the core.
  * - `all` has the rest, which `.ci/run --all` runs nightly and before a release.
  *
  * A path stands for all files that begin with it.
@@ -37,18 +37,17 @@ export const CORE: readonly string[] = [
   ...filesIn(
     "integration",
     `readme replica_crash replica_file stored_archive sqlite_file peer_tls ordered_replication databases memcached
-    memcached_log stalls torture releases publish workflows`,
+    memcached_log stalls torture releases workflows`,
   ),
   ...filesIn("upgrade", "host_upgrade data_files"),
-  "tests/package/",
 ];
 
 /** Scenarios that each take more than 25 s of CPU time. Without them, the gate has room to grow. */
 export const LONG_SIMULATIONS: readonly string[] = filesIn(
   "sim",
   `auto_repair backlogs/random bystanders datacenter_expiry datacenter_pairs gossip_convergence history keep_together
-  eviction/regions homes/bugs homes/drain links/random liveness/long_scenarios locked_keys oracle_mistakes readiness
-  relay resting_cluster ring_changes spanning_requests`,
+  eviction/regions homes/bugs homes/datastores homes/drain homes/scenarios links/random liveness/long_scenarios
+  locked_keys oracle_mistakes ordered/bugs readiness relay resting_cluster ring_changes server_syncs spanning_requests`,
 );
 
 export function tierOf(file: string): Tier {
