@@ -62,8 +62,8 @@ export interface FeedLogs {
   readonly refusal: string | undefined;
   /** True if one node has all keys, and no other node exists. */
   readonly isAlone: boolean;
-  /** Throws `FeedGap` if the cursor is invalid. */
-  open(start: string | SnapshotCut, codec: FeedCodec, clock: Clock): CommittedChanges;
+  /** Throws `FeedGap` if the cursor is invalid. With `isKept`, the nodes keep the changes that it hasn't read. */
+  open(start: string | SnapshotCut, codec: FeedCodec, clock: Clock, isKept?: boolean): CommittedChanges;
   /** Calls `fix` while these nodes have all acknowledged writes, and no cross-shard transaction is half done. */
   cut(addresses: readonly string[], clock: Clock, fix: () => Promise<readonly LogPrefix[]>): Promise<SnapshotCut>;
   /** Stops this node's replicas from using the datastore, which then has exactly the entries of `prefixes`. */

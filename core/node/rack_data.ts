@@ -88,12 +88,13 @@ export function rackDataOf(node: RackNode): RackData {
     get store() {
       return node.dataStore;
     },
-    logs: feedLogsOf(node, askAt),
-    openSpool: () => openSpool(node.parts.dataFolder, node.parts.readCapacity?.()?.disk),
+    logs: feedLogsOf(node, askAt, () => openSpool(node.parts)),
+    openSpool: () => openSpool(node.parts),
   };
 }
 
-function openSpool(folder: string | undefined, disk: Capacity["disk"]): Spool {
+function openSpool({ dataFolder: folder, readCapacity }: RackNode["parts"]): Spool {
+  const disk = readCapacity?.()?.disk;
   const file = new ArchiveFile(Infinity, folder, silentLogger);
   return {
     freeBytes: disk === undefined ? Infinity : disk.limitBytes - disk.usedBytes,

@@ -199,13 +199,46 @@ Deno.test("a feed has expirations, and counts only the deletions of clients", as
   assertEquals(count, 2);
 });
 
+const logAt = ({ nodes }: SimCluster, node: number) => nodes[node]!.running.node.logs.status.replicas[0]!.log;
+
+/** Writes until the log has dropped all earlier entries, and some of these. */
+async function overflow(cluster: SimCluster, node = 0): Promise<void> {
+  for (const end = logAt(cluster, node).end + 20; logAt(cluster, node).after < end;) {
+    await cluster.call(node, "SET", "large", "x".repeat(200_000));
+    await cluster.call(node, "APPEND", KEYS[0]!, "+");
+  }
+  await cluster.call(node, "DEL", "large");
+}
+
+for (const hasRedis of [false, true]) {
+  Deno.test(`a feed resumes behind the logs, after its node and the primary have failed: Redis ${hasRedis}`, async () => {
+    await using cluster = await start(racks(5), { heapLimitBytes: 32 * 2 ** 20, hasRedis });
+    const { follower } = cluster;
+    await write(cluster, "a");
+    follower.disconnect();
+    await overflow(cluster);
+    const primary = cluster.nodes.findIndex(({ running }) => running.node.logs.status.replicas[0]!.isPrimary);
+    const other = primary === 1 ? 2 : 1;
+    for (const node of new Set([0, primary])) await cluster.crash(node);
+    await cluster.clock.run(3_000);
+    await overflow(cluster, other);
+    await write(cluster, "b", other);
+    const log = logAt(cluster, other);
+    assert(log.keeper!.intactAfter < log.after);
+    await assertFollows(cluster, other);
+    assertEquals(follower.gaps, []);
+    await cluster.clock.run(2_500);
+    assertEquals(log.keeper!.intactAfter, log.after, "the spool is freed");
+  });
+}
+
 Deno.test("a feed reports a gap if the logs have dropped its position, or the data is gone", async () => {
   await using cluster = await start(racks(3), { heapLimitBytes: 32 * 2 ** 20 });
   const { follower } = cluster;
   follower.disconnect();
-  const { log } = cluster.nodes[0]!.running.node.logs.status.replicas[0]!;
-  while (log.after < 10) await cluster.call(0, "SET", "large", "x".repeat(200_000));
-  await cluster.call(0, "DEL", "large");
+  await cluster.clock.run(1_000);
+  for (const node of cluster.nodes.keys()) logAt(cluster, node).keeper!.forget();
+  await overflow(cluster);
   await assertFollows(cluster);
   follower.disconnect();
   await restartAll(cluster);

@@ -1,5 +1,5 @@
 /** The running and ended logs of this node, as feeds see them. */
-import type { FeedLogs, LogPrefix } from "../../contracts/change_feed.ts";
+import { FeedGap, type FeedLogs, type LogPrefix } from "../../contracts/change_feed.ts";
 import { CommandKind, emptyCommand } from "../../effects/effect.ts";
 import { Consistency } from "../../pipeline/consistency.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
@@ -11,7 +11,8 @@ import type { LogReplica } from "../replica/log_replica.ts";
 import type { RequestRouter } from "./request_router.ts";
 import type { RingControl } from "./ring_control.ts";
 import type { RoutingState } from "./routing_state.ts";
-import { answerLogQuery, type LogAnswer, type LogQuery } from "../feed/log_queries.ts";
+import { answerLogQuery, type LogAnswer, type LogQuery, never, NOT_YET } from "../feed/log_queries.ts";
+import { SpooledLog, type SpoolParts } from "../feed/spooled_log.ts";
 
 interface Dependencies {
   readonly peers: Pick<LogPeers, "numberOf">;
@@ -49,10 +50,27 @@ export class FeedSource {
     return ends.every((end) => end !== undefined) ? ends : undefined;
   }
 
-  answer(query: LogQuery): LogAnswer {
+  answer(query: LogQuery, spools: SpoolParts): LogAnswer {
     const { running, ended } = this.#parts.logs;
     if (ended !== undefined) ended.hasReaders = true;
-    return answerLogQuery(query, (id) => running?.table.coordinatorOf(id)?.replica?.log, ended);
+    const logOf = (id: number) => running?.table.coordinatorOf(id)?.replica?.log;
+    const spooledOf = (id: number) => {
+      const keeper = logOf(id)?.keeper;
+      return keeper instanceof SpooledLog ? keeper : undefined;
+    };
+    if (query.type === "keep") {
+      for (const { log: id, position } of query.prefixes) {
+        const log = logOf(id);
+        if (log !== undefined) (log.keeper = spooledOf(id) ?? new SpooledLog(log, spools)).onReport(position);
+      }
+      return NOT_YET;
+    }
+    try {
+      return answerLogQuery(query, (id) => spooledOf(id) ?? logOf(id), ended);
+    } catch (error) {
+      if (!(error instanceof FeedGap)) throw error;
+      return never(error.message);
+    }
   }
   /** The other nodes of the datacenter that are up, beginning with the log's primary. */
   peersFor(query: LogQuery): readonly TopologyNode[] {

@@ -1,4 +1,4 @@
-/** What a feed asks the nodes of its datacenter. A node answers from its logs, and keeps nothing for the feed. */
+/** What a feed asks the nodes of its datacenter. A node answers from its logs. */
 import type { LogPrefix } from "../../contracts/change_feed.ts";
 import { checkEntries } from "../../effects/entry_codec.ts";
 import { byteString, type Codec, flag, integer, list, optional, struct, text, union } from "../../lib/binary_codec.ts";
@@ -10,7 +10,10 @@ export type LogQuery =
   /** The next entries, up to the committed `end`. Without `end`, the log has ended. */
   | { readonly type: "entries"; readonly after: LogPrefix; readonly end: LogPrefix | undefined }
   /** The logs with which a ring change has replaced these. */
-  | { readonly type: "successors"; readonly logs: readonly number[] };
+  | { readonly type: "successors"; readonly logs: readonly number[] }
+  /** A backup has these entries, and will need the later ones (spooled_log.ts). The answer means nothing. */
+  | { readonly type: "keep"; readonly prefixes: readonly LogPrefix[] };
+export type LogQuestion = Exclude<LogQuery, { type: "keep" }>;
 
 export type LogAnswer =
   | { readonly type: "entries"; readonly end: LogPrefix; readonly bytes: Uint8Array }
@@ -22,6 +25,7 @@ const prefix = struct<LogPrefix>({ log: integer, epoch: integer, position: integ
 export const logQuery: Codec<LogQuery> = union<LogQuery>({
   entries: { after: prefix, end: optional(prefix) },
   successors: { logs: list(integer) },
+  keep: { prefixes: list(prefix) },
 });
 const entries: Codec<Uint8Array> = {
   write: byteString.write,
@@ -37,11 +41,11 @@ export const logAnswer: Codec<LogAnswer> = union<LogAnswer>({
 });
 
 const ANSWER_BYTES = 512 * 1024;
-const never = (reason: string): LogAnswer => ({ type: "none", isFinal: true, reason });
+export const never = (reason: string): LogAnswer => ({ type: "none", isFinal: true, reason });
 export const NOT_YET: LogAnswer = { type: "none", isFinal: false, reason: "" };
 
 export function answerLogQuery(
-  query: LogQuery,
+  query: LogQuestion,
   runningLog: (id: number) => ReadableLog | undefined,
   ended: EndedLogs | undefined,
 ): LogAnswer {

@@ -14,7 +14,8 @@ import {
 import { type Clock, sleep } from "../../system/clock.ts";
 import type { LanePosition, LogLane } from "./log_lane.ts";
 import { LogMerge } from "./log_merge.ts";
-import type { LogAnswer, LogQuery } from "./log_queries.ts";
+import type { LogAnswer, LogQuestion } from "./log_queries.ts";
+import { REPORT_MS } from "./spooled_log.ts";
 
 export interface LogAccess {
   readonly clock: Clock;
@@ -23,7 +24,9 @@ export interface LogAccess {
   /** The committed ends of the current logs; undefined if they aren't available now. Throws if this node is cut off. */
   readEnds(): Promise<readonly LogPrefix[] | undefined>;
   /** Asks the nodes that are up one by one, the most promising first. */
-  ask(query: LogQuery): AsyncIterable<LogAnswer>;
+  ask(query: LogQuestion): AsyncIterable<LogAnswer>;
+  /** Tells all nodes to keep the entries that follow. Undefined if this reader can start over. */
+  readonly keep?: ((prefixes: readonly LogPrefix[]) => void) | undefined;
 }
 
 const PAUSE_MS_MAX = 100;
@@ -56,6 +59,8 @@ export class LogReader implements CommittedChanges {
   /** The size of the entries that were read since the last consistent point. */
   #readBytes = 0;
   #isClosed = false;
+  /** The position at the last report. */
+  #reported: { readonly at: number; readonly prefixes: readonly LogPrefix[] } | undefined;
 
   constructor(start: string | SnapshotCut, access: LogAccess, codec: FeedCodec) {
     this.#access = access;
@@ -81,6 +86,7 @@ export class LogReader implements CommittedChanges {
 
   async next(sink: ChangeSink): Promise<void> {
     const merge = this.#merge;
+    this.#report();
     if (this.isCurrent) {
       merge.horizon = merge.dueBy = await this.#readEnds();
       if (merge.time > merge.horizon + AHEAD_MS_MAX) throw new FeedGap("the clock has been set back");
@@ -106,6 +112,15 @@ export class LogReader implements CommittedChanges {
         await this.#readEnds();
       }
     }
+  }
+
+  /** Reports the position of the report before, because the reader may not have stored the latest changes. */
+  #report(): void {
+    const { clock, keep } = this.#access;
+    if (keep === undefined || clock.now() - (this.#reported?.at ?? -Infinity) < REPORT_MS) return;
+    const prefixes = this.#merge.lanes.map(({ position }) => position);
+    keep(this.#reported?.prefixes ?? prefixes);
+    this.#reported = { at: clock.now(), prefixes };
   }
 
   async aimAt({ prefixes, from, to }: SnapshotCut): Promise<void> {
@@ -181,7 +196,9 @@ export class LogReader implements CommittedChanges {
     return true;
   }
   /** Returns undefined if a node may have the answer later. */
-  async #ask<T extends LogQuery["type"]>(query: LogQuery & { type: T }): Promise<LogAnswer & { type: T } | undefined> {
+  async #ask<T extends LogQuestion["type"]>(
+    query: LogQuestion & { type: T },
+  ): Promise<LogAnswer & { type: T } | undefined> {
     let [isFinal, reason] = [true, ""];
     for await (const answer of this.#access.ask(query)) {
       if (answer.type !== "none") return answer as LogAnswer & { type: T };

@@ -146,7 +146,7 @@ export class Feeds {
       logger: call.node.logger,
       server: this.#isOfServer ? () => table.dialect.version : undefined,
       libraries: this.#watchLibraries(call),
-      openChanges: (start) => logs.open(start, feedCodec(table), this.#clock),
+      openChanges: (start) => logs.open(start, feedCodec(table), this.#clock, true),
       openRack: this.#rackOpener(call, () => choose(true), false),
     });
     this.#frameFeeds.push(reader.frames);
