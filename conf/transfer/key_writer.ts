@@ -13,6 +13,7 @@ import { BadPayload, PayloadReader } from "../../protocols/redis/rdb/encoding.ts
 import {
   FIELD_EXPIRY_VERSION,
   readPayload,
+  streamForms,
   Type,
   VALKEY_VERSION,
   writePayload,
@@ -79,6 +80,7 @@ export class KeyWriter {
     kept: 0,
     expired: 0,
     withoutFieldExpiry: 0,
+    withoutStreamState: 0,
     libraries: 0,
     skippedBytes: 0,
   };
@@ -212,6 +214,7 @@ export class KeyWriter {
       const entry = entries[i]!;
       const payload = reply instanceof ErrorReply && reply.text.includes("payload version") && otherFormOf(entry);
       if (payload) reply = (await this.client.run(database, [this.#restore(entry, payload)]))[0]!;
+      if (payload && reply === "OK" && entry.type in streamForms) counts.withoutStreamState++;
       if (reply === "OK") counts[counter]++;
       else if (reply === null || textOf(reply).startsWith("BUSYKEY")) skipped.kept.push(entry);
       else this.fail(describeKey(database, entry.key), explain(entry, textOf(reply)));

@@ -13,7 +13,7 @@ import { readArray } from "../../protocols/redis/rdb/array.ts";
 import { BadPayload, PayloadReader } from "../../protocols/redis/rdb/encoding.ts";
 import { readPayload, readQuicklistNode, streamForms, Type, writePayload } from "../../protocols/redis/rdb/payload.ts";
 import { type Entry, payloadOf } from "../../protocols/redis/rdb/rdb_file.ts";
-import { inOlderForm, readEntries, skipStream, StreamForm } from "../../protocols/redis/rdb/stream.ts";
+import { readEntries, skipStream, StreamForm } from "../../protocols/redis/rdb/stream.ts";
 import { readZiplist } from "../../protocols/redis/rdb/ziplist.ts";
 import type { Client } from "../../protocols/redis/wire/client/client.ts";
 import { type Command, elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/wire/client/resp.ts";
@@ -52,7 +52,7 @@ function list(read: (reader: PayloadReader) => readonly Uint8Array[]): Builder {
 const stream: Builder = {
   counter: "XLEN",
   *parts({ type, body }, key) {
-    const state = inOlderForm({ ...skipStream(new PayloadReader(body), streamForms[type]!), entries: [] });
+    const state = { ...skipStream(new PayloadReader(body), streamForms[type]!), entries: [] };
     const out = new ByteWriter();
     writePayload(
       { type: KeyType.Stream, elements: [], scores: [], stream: { ...state, lastId: 0n, deletedId: 0n } },

@@ -25,6 +25,7 @@ export interface ImportFlags extends SessionFlags {
   readonly onConflict: "keep" | "replace";
   readonly dryRun: true;
   readonly verify: true;
+  readonly withoutIndexes: true;
   readonly stateDir: string;
   readonly once: true;
   readonly scan: true;
@@ -60,6 +61,7 @@ export const flagsWith = (conflictDefault: string): readonly FlagRow[] => [
   },
   { long: "dry-run", field: "dryRun", doc: "read and count the keys, and write nothing" },
   { long: "verify", field: "verify", doc: "compare both sides at the end, and print the keys that differ" },
+  { long: "without-indexes", field: "withoutIndexes", doc: "accept that search indexes aren't copied" },
   {
     long: "state-dir",
     field: "stateDir",
@@ -193,7 +195,9 @@ export async function runImport(
   const failures = state?.saved.failures ?? {};
   const writer = await KeyWriter.of(client, { keepsExisting: onConflict === "keep", isDryRun, progress, failures });
   const comparison = verify ? new Comparison() : undefined;
-  const job = { writer, selection: new Selection(match, source.databases), progress, retries, state, comparison };
+  const selection = new Selection(match, source.databases);
+  const omitsIndexes = given.withoutIndexes === true || !selection.isAll;
+  const job = { writer, selection, omitsIndexes, progress, retries, state, comparison };
 
   let onInterrupt: (() => void) | undefined;
   const exit = (code: number) => {
@@ -216,11 +220,12 @@ export async function runImport(
   const lines = describeResult(isDryRun ? `would have ${verb}` : verb, writer.counts, failures);
   for (const line of [...lines, ...comparison?.describe() ?? []]) progress.print(line);
   if (Object.keys(failures).length + (comparison?.different ?? 0) > 0) return 1;
-  return writer.counts.skippedBytes + writer.counts.withoutFieldExpiry > 0 ? 2 : 0;
+  const { skippedBytes, withoutFieldExpiry, withoutStreamState } = writer.counts;
+  return skippedBytes + withoutFieldExpiry + withoutStreamState > 0 ? 2 : 0;
 }
 
 function describeResult(verb: string, counts: KeyWriter["counts"], failures: Record<string, string>): string[] {
-  const { written, deleted, changes, libraries, kept, expired, withoutFieldExpiry } = counts;
+  const { written, deleted, changes, libraries, kept, expired, withoutFieldExpiry, withoutStreamState } = counts;
   const failed = Object.entries(failures).map(([name, reason]) => `  ${name}: ${reason}`);
   const ifAny = (number: number, text: string) => number > 0 ? [text] : [];
   return [
@@ -235,6 +240,12 @@ function describeResult(verb: string, counts: KeyWriter["counts"], failures: Rec
     ...ifAny(
       withoutFieldExpiry,
       `this datastore has no hash field expiry: the fields of ${amount(withoutFieldExpiry, "key")} won't expire`,
+    ),
+    ...ifAny(
+      withoutStreamState,
+      `this datastore is older than Redis 8.8: the state of XADD IDMP or XNACK is missing in ${
+        amount(withoutStreamState, "stream")
+      }`,
     ),
     ...ifAny(failed.length, `not ${verb.split(" ").at(-1)}: ${count(failed.length)}`),
     ...withRest(failed, failed.length),

@@ -165,7 +165,7 @@ async function writeState(file: LocalFile, plan: Plan, moment: Moment, parts: Re
     writeAll(copy, bytes!);
   }
 
-  const writer = new RdbWriter(file, parts.isForValkey, time, true);
+  const writer = new RdbWriter(file, parts.isForValkey, time);
   const write = (entries: readonly Entry[]) => writer.write(entries.filter((entry) => endOf(entry) > time));
   progress.begin("reading the snapshot");
   for await (const [name, bytes] of download(store, partsOf(plan.snapshot))) {

@@ -153,7 +153,7 @@ export async function readContent(files: readonly SourceFile[], job: Job): Promi
   const isUsed = base === undefined ? () => true : await findUsedKeys(parts, replay);
   const keys = new Map<number, number>();
   if (base !== undefined) {
-    base.reportModules(job);
+    base.checkModules(job);
     // A command can read a key that isn't selected, and write one that is.
     for await (const entries of base.entries(0, new Selection())) {
       for (const entry of entries) {

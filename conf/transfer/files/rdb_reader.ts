@@ -14,7 +14,7 @@ import {
   versionOfFile,
 } from "../../../protocols/redis/rdb/rdb_file.ts";
 import { Input } from "../../../protocols/redis/wire/input.ts";
-import type { Job } from "../job.ts";
+import { type Job, refuseIndexes } from "../job.ts";
 import type { Selection } from "../keys.ts";
 
 export async function isRdbFile(path: string): Promise<boolean> {
@@ -68,15 +68,14 @@ export class RdbFile {
     }
   }
 
-  /** Checks that the cluster has its databases, and reports what can't be imported. */
+  /** Checks that the cluster has its databases, and that all of the file can be imported. */
   announce(job: Job): void {
     for (const database of this.keys.keys()) job.writer.checkDatabase(database);
-    this.reportModules(job);
+    this.checkModules(job);
   }
-  reportModules({ progress }: Job): void {
-    const { modules } = this.records;
-    if (modules.size === 0) return;
-    progress.notice(`not imported: data of modules outside of keys, such as indexes (${[...modules].join(", ")})`);
+  checkModules(job: Job): void {
+    const modules = [...this.records.modules].join(", ");
+    if (modules !== "") refuseIndexes(job, `${this.name} has search indexes or other data of modules (${modules})`);
   }
 
   async *#read(selection: Selection, checksum?: Uint8Array): AsyncGenerator<Entry[]> {

@@ -15,8 +15,8 @@ export class RdbWriter {
   readonly #out = new ByteWriter();
   readonly #encoder: RdbEncoder;
 
-  constructor(file: LocalFile, isForValkey: boolean, time: number, isLossless = false) {
-    this.#encoder = new RdbEncoder(isForValkey, isLossless);
+  constructor(file: LocalFile, isForValkey: boolean, time: number) {
+    this.#encoder = new RdbEncoder(isForValkey, true);
     this.#file = file;
     const out = this.#out;
     out.copy(headerOf(VERSION));

@@ -5,8 +5,9 @@ import { amount, bytes } from "../../../core/lib/amounts.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import type { Client } from "../../../protocols/redis/wire/client/client.ts";
 import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
+import { elementsOf, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { checkClock } from "../clocks.ts";
-import type { Job } from "../job.ts";
+import { type Job, refuseIndexes } from "../job.ts";
 import { sum } from "../keys.ts";
 import { ImportedKeys } from "./imported_keys.ts";
 import type { Importer } from "./importer.ts";
@@ -36,6 +37,8 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
   for (const server of servers) {
     using connection = await Connection.open(await server.locate());
     await checkClock(connection.name, async () => (await connection.call([["TIME"]]))[0]);
+    const indexes = elementsOf((await connection.call([["FT._LIST"]]))[0]).map(textOf).join(", ");
+    if (indexes !== "") refuseIndexes(job, `${connection.name} has search indexes (${indexes})`);
   }
   if (state !== undefined) await refuseOwnDatastore(servers, writer.client);
   progress.begin("writing");

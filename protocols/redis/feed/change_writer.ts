@@ -4,7 +4,7 @@ import { type ChangeSink, FeedGap } from "../../../core/contracts/change_feed.ts
 import type { EffectList } from "../../../core/effects/effect_list.ts";
 import { ByteWriter, CR, equalsIgnoreCase, LF } from "../../../core/lib/bytes.ts";
 import type { Word } from "../commands/parsed_commands.ts";
-import { convertPayload, portablePayload } from "../rdb/conversion.ts";
+import { convertPayload, losslessPayload, portablePayload } from "../rdb/conversion.ts";
 import { VALKEY_VERSION } from "../rdb/payload.ts";
 import { commandOf, encodeCommands } from "../wire/build_request.ts";
 import type { DatastoreVersion } from "../wire/datastore_version.ts";
@@ -96,7 +96,9 @@ export class ChangeWriter implements ChangeSink {
     this.#out.copy(commandOf("PUBLISH", Mark.Time, String(this.#time = time)));
   }
   #writeRestore(words: Uint8Array[]): void {
-    const payload = payloadForReplica(words[3]!, this.#reader === "valkey");
+    const payload = this.#reader === "archive"
+      ? losslessPayload(words[3]!)
+      : payloadForReplica(words[3]!, this.#reader === "valkey");
     if (payload === undefined) throw new FeedGap(UNSUPPORTED_TYPE);
     this.write([words.with(3, payload)]);
   }

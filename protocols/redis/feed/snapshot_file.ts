@@ -54,7 +54,7 @@ export class SnapshotFile implements Disposable {
     this.#spoolBytesMax = reader.acceptsMark
       ? Math.min(SPOOL_BYTES_MAX, spool.freeBytes * DISK_PART)
       : spool.freeBytes * DISK_PART_WITHOUT_MARK;
-    this.#encoder = new RdbEncoder(reader.valkeyVersion !== undefined);
+    this.#encoder = new RdbEncoder(reader.valkeyVersion !== undefined, reader.wantsOnlyKeys);
   }
 
   get hasMark(): boolean {

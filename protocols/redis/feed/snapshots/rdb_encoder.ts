@@ -11,7 +11,7 @@ export class RdbEncoder {
   #database = -1;
 
   /** `isLossless`: a stream gets the form of Redis 8.8 if that of 7.0 would lose something. */
-  constructor(readonly isForValkey: boolean, readonly isLossless = false) {}
+  constructor(readonly isForValkey: boolean, readonly isLossless: boolean) {}
 
   write(entries: readonly Entry[], out: ByteWriter): void {
     for (const entry of entries) {
