@@ -9,7 +9,7 @@
  *     request     ?  *  #rank  !            any datacenter with a better value answers; ! if it must be in one piece
  *     snapshot    7:120  9:300  #rank  +    the entries that the value includes; + if it takes further changes
  *     part        ?  ~  0                   of a large value, whose snapshot also has ~ (large_snapshots.ts)
- *     conflict    ?  ^  #rank               precedes the entries that cause it, for this datacenter's next primary
+ *     conflict    ?  ^  #rank               precedes the entries that cause it, so that no failover forgets it
  *     reminder    ?  =  #timestamp          a primary that has begun after that may have forgotten a conflict
  *     adoption    ?  +  7:121               a stream now has the order of that snapshot (append_orders.ts)
  *

@@ -29,3 +29,7 @@ Deno.test("the snapshots of a key that two busy regions settle again and again d
 Deno.test("a resync that begins again still sends the write that a kill has left only in Redis", async () => {
   assertEquals(await simulate(generate(3188), 3188), []);
 });
+
+Deno.test("a key is settled although the only node in front of Redis restarts just after a resync", async () => {
+  assertEquals(await simulate(generate(10097), 10097), []);
+});

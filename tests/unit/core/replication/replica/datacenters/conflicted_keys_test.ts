@@ -60,11 +60,11 @@ function setUp(datacenter = A, datacenterCount = 2) {
   /** Receives an entry, without logging it. */
   function receive(text: string): void {
     const { id, effects } = replica.entry(text);
-    conflicts.receive(effects[0]!, id);
+    conflicts.receive(effects[0]!, { id, timestamp: 0 });
   }
   /** Makes the keys' snapshots due. */
   const ask = (...keys: string[]) =>
-    keys.forEach((key) => conflicts.receive(effectOf(`ASK ${key} * #0`), idsOf("C1:1")[0]!));
+    keys.forEach((key) => conflicts.receive(effectOf(`ASK ${key} * #0`), { id: idsOf("C1:1")[0]!, timestamp: 0 }));
   return { replica, conflicts, state, loggedBy, tick, receive, ask };
 }
 

@@ -17,6 +17,7 @@ function setUp(datacenter = A, isFilled = true) {
   log.isOwn = replica.isOwn;
   log.sharedWithOthers = () => 0;
   const conflicts = {
+    logging: <T>(merge: () => T) => merge(),
     copyEnded: () => void calls.push("ended"),
     add: (name: string, rank: number) => void calls.push(`count ${name} ${rank}`),
     settle: (name: string, rank?: number) => void calls.push(`settle ${name} ${rank}`),

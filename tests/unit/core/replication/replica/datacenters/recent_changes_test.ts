@@ -211,7 +211,7 @@ function setUp(logged: readonly string[], { seen = "", datacenters = 2, isServer
     onUnordered: (name) => void events.add(`settle ${name}`),
     onExpiredEarly: (name, datacenter) => void events.add(`restore ${name} from ${"ABC"[datacenter]}`),
     onAllDiffer: () => void events.add("all differ"),
-    onSnapshot: (value, { epoch }) => void events.add(`${textOf(value)} from ${"ABC"[datacenterOf(epoch)]}`),
+    onSnapshot: (value, { id: { epoch } }) => void events.add(`${textOf(value)} from ${"ABC"[datacenterOf(epoch)]}`),
   });
   replica.add(...logged);
   /** Merges and logs a batch, and returns the operations of each entry. */
