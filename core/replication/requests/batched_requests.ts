@@ -397,6 +397,13 @@ export class BatchedRequests implements Flushable {
     }
     return numbers.map((number) => this.take(number)!);
   }
+  /** Takes out the requests that pass the test, and with an unsent one all that are unsent. */
+  takeMatching(test: (command: ClientCommand) => boolean): TakenRequest[] {
+    const numbers = Array.from({ length: this.#ring.count }, (_, i) => this.#first + i)
+      .filter((number) => !this.#isAt(DONE, number) && test(this.#read(number).command));
+    const sent = numbers.filter((number) => !this.#isAt(UNSENT, number));
+    return [...sent.map((number) => this.take(number)!), ...sent.length < numbers.length ? this.takeUnsent() : []];
+  }
   /** Takes out all requests. */
   takeAll(): TakenRequest[] {
     this.#unsentCount = 0;
