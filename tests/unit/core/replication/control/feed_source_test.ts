@@ -93,7 +93,8 @@ Deno.test("FeedSource.readEnds() starts the logs of a single rack", async () => 
 
 Deno.test("FeedSource.answer() reads a running log, and notes that ended logs have readers", () => {
   const { source, ended } = setUp();
-  assertEquals([source.answer(entries), ended.hasReaders], [{ type: "entries", end: prefix, bytes: NO_BYTES }, true]);
+  const answer = source.answer(entries, undefined!);
+  assertEquals([answer, ended.hasReaders], [{ type: "entries", end: prefix, bytes: NO_BYTES }, true]);
 });
 
 Deno.test("FeedSource.peersFor() lists the other nodes of the datacenter that are up, the primary first", () => {

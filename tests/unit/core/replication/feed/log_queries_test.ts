@@ -1,6 +1,6 @@
 import { assertEquals } from "@std/assert";
 import type { LogPrefix } from "../../../../../core/contracts/change_feed.ts";
-import { answerLogQuery, type LogQuery } from "../../../../../core/replication/feed/log_queries.ts";
+import { answerLogQuery, type LogQuestion } from "../../../../../core/replication/feed/log_queries.ts";
 import { EndedLogs, type ReadableLog } from "../../../../../core/replication/log/ended_logs.ts";
 import { PLACEHOLDER_TIMESTAMP } from "../../../../../core/replication/log/hybrid_clock.ts";
 
@@ -25,13 +25,13 @@ function prefixOf(text: string): LogPrefix {
   const [epoch, position] = text.split(":").map(Number);
   return { log: 5, epoch: epoch!, position: position! };
 }
-const entries = (after: string, end?: string): LogQuery => ({
+const entries = (after: string, end?: string): LogQuestion => ({
   type: "entries",
   after: prefixOf(after),
   end: end === undefined ? undefined : prefixOf(end),
 });
 
-function ask(query: LogQuery, running?: ReadableLog, ended?: EndedLogs): string {
+function ask(query: LogQuestion, running?: ReadableLog, ended?: EndedLogs): string {
   const answer = answerLogQuery(query, (id) => id === 5 ? running : undefined, ended);
   if (answer.type === "none") return answer.isFinal ? `never: ${answer.reason}` : "not yet";
   if (answer.type === "successors") return `logs ${answer.logs}`;
@@ -40,7 +40,7 @@ function ask(query: LogQuery, running?: ReadableLog, ended?: EndedLogs): string 
 
 const LOST = "never: a shard has lost writes, or started over";
 const RESTARTED = "never: a node has restarted before it had logged its server's last writes";
-const cases: readonly (readonly [name: string, query: LogQuery, answer: string, lost?: number])[] = [
+const cases: readonly (readonly [name: string, query: LogQuestion, answer: string, lost?: number])[] = [
   ["returns entries across epochs", entries("1:2", "2:9"), "[3,4,5,6,7,8,9] of 2:9"],
   ["returns no uncommitted entries", entries("1:4", "2:7"), "[5,6,7] of 2:7"],
   ["returns what a lagging replica has", entries("2:7", "2:12"), "[8,9] of 2:12"],

@@ -1,7 +1,7 @@
 import { assert, assertEquals, assertRejects, assertThrows } from "@std/assert";
 import { FeedGap, type LogPrefix, type SnapshotCut } from "../../../../../core/contracts/change_feed.ts";
 import { concatBytes } from "../../../../../core/lib/bytes.ts";
-import { type LogAnswer, type LogQuery, NOT_YET } from "../../../../../core/replication/feed/log_queries.ts";
+import { type LogAnswer, type LogQuestion, NOT_YET } from "../../../../../core/replication/feed/log_queries.ts";
 import { type LogAccess, LogReader } from "../../../../../core/replication/feed/log_reader.ts";
 import { SimClock } from "../../../../support/sim_clock.ts";
 import { codec, entriesOf, START, TextSink } from "./text_logs.ts";
@@ -29,7 +29,7 @@ class Logs implements LogAccess {
     this.endReads++;
     return Promise.resolve(this.current?.map((log) => this.#endOf(log)));
   }
-  async *ask(query: LogQuery): AsyncIterable<LogAnswer> {
+  async *ask(query: LogQuestion): AsyncIterable<LogAnswer> {
     yield* this.refusals;
     if (!this.hasAnswers) return;
     if (query.type === "successors") return yield { type: "successors", logs: this.current! };
