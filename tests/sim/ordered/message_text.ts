@@ -4,7 +4,7 @@ import type { Effect, EntryId } from "../../../core/effects/effect.ts";
 import type { Entry } from "../../../core/effects/log_entry.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { isSnapshot } from "../../../core/effects/effect.ts";
-import { isRequest } from "../../../core/replication/log/ranks.ts";
+import { conflictIn, isRequest } from "../../../core/replication/log/ranks.ts";
 import type { Message } from "../../../core/replication/messages/messages.ts";
 import { readEntries } from "./trace.ts";
 
@@ -70,5 +70,6 @@ export class MessageText {
 function textOf(effect: Effect): string {
   const words = Object.values(JSON.parse(decode(effect.bytes))).join(" ");
   if (!isSnapshot(effect)) return words;
+  if (conflictIn(effect) !== undefined) return `conflict of ${effect.keys}`;
   return isRequest(effect) ? `request for ${effect.keys}` : `snapshot: ${words}`;
 }
