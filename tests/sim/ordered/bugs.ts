@@ -93,6 +93,9 @@ const ignoresTimestamps: readonly Edit[] = [["replica/follower/catch_up.ts", "ch
   "others",
 ]];
 
+/** Leaves a new primary to infer the conflicts, as after one of 0.7. */
+const NO_LOGGED_CONFLICTS = ["replica/datacenters/conflicted_keys.ts", "notes.length > 0", "false"] as const;
+
 export const bugs: readonly LogBug[] = [
   {
     name: "primary-votes-twice",
@@ -620,7 +623,10 @@ export const bugs: readonly LogBug[] = [
     description: "a new primary doesn't settle keys that are derived from others",
     script: "primary-restarts-before-it-settles-a-derived-key",
     check: "replicas-differ",
-    edits: [["replica/datacenters/conflict_search.ts", "log.end - position < DERIVED_MAX", "false"]],
+    edits: [
+      ["replica/datacenters/conflict_search.ts", "log.end - position < DERIVED_MAX", "false"],
+      NO_LOGGED_CONFLICTS,
+    ],
   },
   {
     name: "never-ask-for-snapshot",
@@ -652,7 +658,7 @@ export const bugs: readonly LogBug[] = [
     description: "a new primary doesn't look for entries that were overtaken",
     script: "primary-restarts-after-an-overtaken-entry",
     check: "replicas-differ",
-    edits: [["replica/datacenters/conflict_search.ts", "later.epoch < id.epoch", "false"]],
+    edits: [["replica/datacenters/conflict_search.ts", "later.epoch < id.epoch", "false"], NO_LOGGED_CONFLICTS],
   },
   {
     name: "ignore-overtaken-source",
