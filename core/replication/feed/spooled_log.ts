@@ -70,14 +70,13 @@ export class SpooledLog implements LogKeeper, ReadableLog {
     const spool = this.#spool ??= parts.openSpool();
     for (let { after } = log; after < end; after = this.#chunks.at(-1)!.end) {
       assert((this.#chunks.at(-1)?.end ?? after) === after, "the chunks end where the log's memory begins");
-      const { bytes, start, end: last, count } = log.rangeAfter(after, CHUNK_BYTES);
-      const stop = after + count > end ? log.rangeAfter(end, 0).start : last;
+      const { bytes, start, end: stop, count } = this.#rangeInLog(after, end, CHUNK_BYTES);
       const fits = parts.usedBytes + spaceOf(stop - start) <= Math.min(BYTES_MAX, FREE_SHARE * spool.freeBytes);
       const stored = fits ? spool.store(bytes.subarray(start, stop)) : undefined;
       // Later entries are useless without these.
       if (stored === undefined || stored instanceof SpoolError) return this.forget();
       parts.usedBytes += spaceOf(stored.length);
-      this.#chunks.push({ after, end: Math.min(end, after + count), stored });
+      this.#chunks.push({ after, end: after + count, stored });
     }
   }
   forget(): void {
@@ -112,7 +111,11 @@ export class SpooledLog implements LogKeeper, ReadableLog {
   /** @throws {FeedGap} if the file is damaged. */
   rangeAfter(position: number, bytesMax: number): EntryRange {
     const chunk = this.#chunks.find(({ after, end }) => after <= position && position < end);
-    if (chunk === undefined) return this.#log.rangeAfter(position, bytesMax);
+    if (chunk === undefined) {
+      // A backlog for another datacenter can begin before the chunks. A range has the offsets of only one of them.
+      const next = this.#chunks.find(({ after }) => after > position);
+      return this.#rangeInLog(position, next?.after ?? Infinity, bytesMax);
+    }
     const bytes = this.#read(chunk);
     let start = 0;
     for (let skipped = chunk.after; skipped < position; skipped++) start = endOfEntry(bytes, start);
@@ -124,6 +127,12 @@ export class SpooledLog implements LogKeeper, ReadableLog {
       id: { epoch: epochOf(bytes, start), position: positionOf(bytes, start) },
       timestamp: timestampOf(bytes, start),
     };
+  }
+  /** Like the log's `rangeAfter`, but without the entries after `end`. */
+  #rangeInLog(after: number, end: number, bytesMax: number): EntryRange {
+    const range = this.#log.rangeAfter(after, bytesMax);
+    if (after + range.count <= end) return range;
+    return { ...range, end: this.#log.rangeAfter(end, 0).start, count: end - after };
   }
   #read({ stored }: Chunk): Uint8Array {
     try {

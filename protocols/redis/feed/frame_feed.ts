@@ -28,7 +28,7 @@ interface FrameParts {
 
 const POLL_MS = 100;
 const WAIT_MS = 5;
-/** A snapshot pauses while the changes lag by this much, because the logs don't wait. */
+/** A snapshot pauses while the changes lag by this much, so that the nodes needn't spool them. */
 const LAG_MS_MAX = 1_000;
 const STALLED_MS = 60_000;
 const ALIVE_MS = 1_000;

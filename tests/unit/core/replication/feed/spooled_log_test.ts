@@ -60,6 +60,17 @@ Deno.test("SpooledLog writes nothing while the agent keeps up, and frees what it
   assertEquals([file.bytes, parts.usedBytes, spooled.intactAfter], [0, 0, 42]);
 });
 
+Deno.test("SpooledLog ends a range of the log's backlog where its own chunks begin", () => {
+  const { log, spooled, drop } = start();
+  Object.defineProperty(log, "intactAfter", { value: 0 });
+  spooled.onReport(15);
+  drop(15);
+  drop(30);
+  const size = log.rangeAfter(1).start;
+  const { start: from, end: to, count } = spooled.rangeAfter(12, MB);
+  assertEquals([from, to, count], [12 * size, 15 * size, 3]);
+});
+
 Deno.test("SpooledLog distrusts the last report of a silent agent, and gives up after an hour", async () => {
   const { clock, file, log, spooled, drop } = start();
   spooled.onReport(50);
