@@ -15,7 +15,7 @@ import { NameTable, NO_RECORD } from "./name_table.ts";
 /** For a key, the timestamp is that of the expiry time which has ended the last run; 0 if anything else has. */
 const Field = { run: 0, timestamp: 1 } as const;
 
-type Codec = Pick<PartCodec, "changesOf"> | undefined;
+export type Codec = Pick<PartCodec, "changesOf"> | undefined;
 
 /** Finds the assignments that may create a part. It is shown the entries from the oldest to the newest. */
 export class CreatedParts {
@@ -108,6 +108,17 @@ export class ReplacedParts {
   #find({ database, key }: KeyName, adds: boolean): number {
     return this.#keys.findName(`${database}:${key}`, adds);
   }
+}
+
+/** Takes changes from the oldest to the newest, and returns the effects of those that no later one replaces. */
+export function withoutReplaced(changes: readonly { effect: Effect; timestamp: number }[], codec: Codec): Effect[] {
+  const [replaced, kept] = [new ReplacedParts(codec), [] as Effect[]];
+  for (const { effect, timestamp } of changes.toReversed()) {
+    if (replaced.has(effect, timestamp)) continue;
+    replaced.keep(effect, timestamp);
+    kept.push(effect);
+  }
+  return kept.reverse();
 }
 
 /** The names of the parts that the effect assigns; undefined if it does anything else. */

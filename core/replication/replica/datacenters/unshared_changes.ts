@@ -13,6 +13,7 @@ import { PLACEHOLDER_TIMESTAMP } from "../../log/hybrid_clock.ts";
 import { keysOfPlaceholders } from "../../log/lost_entries.ts";
 import { empties, isFlush, namesOf, withoutExact, withoutExpired } from "../../log/merge.ts";
 import { NameTable, NO_RECORD } from "../../log/name_table.ts";
+import { type Codec, withoutReplaced } from "../../log/replaced_parts.ts";
 import type { StoredLog } from "../../log/stored_log.ts";
 import { sharedEnd, VersionVector } from "../../log/version_vector.ts";
 import { Change } from "./copy_rules.ts";
@@ -155,20 +156,24 @@ export class UnsharedChanges {
     return [...this.#log.archiveBase.version, ...this.#placeholders].filter((id) => !version.has(id));
   }
   /**
-   * The changes that a received value lacks, oldest first, without those from before its last overwrite. Undefined if
-   * there are none. A flush takes the form `deletion`, and what can't be replayed on one key is left out.
+   * The changes that a received value lacks, oldest first, without those that its last overwrite or a later change has
+   * replaced. Undefined if there are none. A flush takes the form `deletion`, and what can't be replayed on one key is
+   * left out.
    */
-  replayOf(name: string, overwrittenAt: number, deletion: () => Effect): readonly Effect[] | undefined {
+  replayOf(name: string, overwrittenAt: number, deletion: () => Effect, parts: Codec): readonly Effect[] | undefined {
     const [log, chains, { database }] = [this.#log, this.#chains!, toKeyName(name)];
     const positions = new Set(this.#keyless);
     for (let i = this.#field(name, Field.chain); i > 0; i = chains[i - 1]!) positions.add(chains[i - 2]!);
     const changes = [...positions].filter((position) => position > log.oldest).map((position) => log.at(position))
       .filter(({ id, timestamp }) => !this.#version.has(id) && timestamp > overwrittenAt)
       .sort((a, b) => a.timestamp - b.timestamp)
-      .flatMap(({ effects }) => withoutExpired(withoutExact(effects)))
-      .filter((effect) => effect.keys.length === 0 || namesOf(effect).includes(name))
-      .filter((effect) => !isFlush(effect) || empties(effect, database))
-      .map((effect) => isFlush(effect) ? deletion() : effect);
-    return changes.length === 0 ? undefined : changes.filter(({ keys }) => keys.length === 1);
+      .flatMap(({ effects, timestamp }) =>
+        withoutExpired(withoutExact(effects))
+          .filter((effect) => effect.keys.length === 0 || namesOf(effect).includes(name))
+          .filter((effect) => !isFlush(effect) || empties(effect, database))
+          .map((effect) => ({ effect: isFlush(effect) ? deletion() : effect, timestamp }))
+      );
+    if (changes.length === 0) return undefined;
+    return withoutReplaced(changes.filter(({ effect }) => effect.keys.length === 1), parts);
   }
 }
