@@ -3,6 +3,7 @@ import type { LogPosition } from "../../core/effects/replica_datastore.ts";
 
 /** The position of a log of epoch 7, as a test sets it. */
 export class TestPosition implements LogPosition {
+  readonly segmentBytes = 2 ** 20;
   readonly bytes = 0;
   readonly after = 0;
   end = 0;

@@ -81,6 +81,8 @@ export class BacklogFiles {
   next: LogPoint | undefined;
   /** The entries up to this position can't be read any more. */
   damagedEnd = 0;
+  /** True if the datastore fsyncs the log's position but no entries. The files must then never be behind it. */
+  syncsAtOnce: () => boolean = () => false;
   readonly #folder: BacklogFolder;
   readonly #log: number;
   #files: EntryFile[] = [];
@@ -125,7 +127,7 @@ export class BacklogFiles {
     const isNew = beginsSegment || this.#files.length === 0;
     if (isNew) payloads.unshift(encoded(FORMAT, logPoint, start));
     const file = isNew ? this.#newEntryFile(start) : this.#files.at(-1)!;
-    if (!this.#folder.append(file, payloads)) return false;
+    if (!this.#folder.append(file, payloads, this.syncsAtOnce())) return false;
     if (isNew) this.#files.push(file);
     file.end += entries.count;
     file.length += entries.end - entries.start;

@@ -5,7 +5,7 @@
  *     length of the payload (4 bytes) | checksum (4) | payload
  *
  * Each checksum continues that of the previous frame, so the valid frames of a file are always a prefix of what was
- * written. Files are fsynced in the background.
+ * written. Files are fsynced in the background, unless the caller asks otherwise.
  */
 import { crc32 } from "node:zlib";
 import { dirname } from "node:path";
@@ -98,7 +98,7 @@ export class BacklogFolder {
   }
 
   /** Appends frames, and creates the file if its size is 0. Returns false if that has failed. */
-  append(file: FramedFile, payloads: readonly Uint8Array[]): boolean {
+  append(file: FramedFile, payloads: readonly Uint8Array[], syncsAtOnce = false): boolean {
     const { files, path, logger } = this.#options;
     const head = new Uint8Array(FRAME_HEAD_BYTES);
     let { size, checksum } = file;
@@ -113,6 +113,10 @@ export class BacklogFolder {
         open.write(payload, size + FRAME_HEAD_BYTES);
         size += FRAME_HEAD_BYTES + payload.length;
       }
+      if (syncsAtOnce) {
+        open.flush();
+        for (const folder of file.size === 0 ? [path, dirname(path)] : []) files.flushFolder(folder);
+      }
     } catch (error) {
       if (file.size === 0) this.remove(file.name);
       if (this.#hasWarned) return false;
@@ -125,7 +129,7 @@ export class BacklogFolder {
       return false;
     }
     Object.assign(file, { size, checksum });
-    this.#unsynced.add(file.name);
+    if (!syncsAtOnce) this.#unsynced.add(file.name);
     return true;
   }
   /** Returns the payloads of the valid frames. */

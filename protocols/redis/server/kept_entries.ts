@@ -10,8 +10,8 @@ import { logBase } from "../../../core/effects/log_codec.ts";
 import type { LogBase } from "../../../core/effects/log_entry.ts";
 import type { LogPosition, StoredReplica } from "../../../core/effects/replica_datastore.ts";
 
-/** Maximum size of one shard's retained entries. Beyond it, the server retains none. */
-const BYTES_MAX = 32 * 2 ** 20;
+/** Maximum size of one shard's retained entries, in segments of 1 MB. Beyond it, the server retains none. */
+const SEGMENTS_MAX = 32;
 
 interface Part {
   /** The entries follow this position. */
@@ -39,7 +39,7 @@ export class KeptEntries {
     this.#after = after;
     this.#base = log.baseAt(after, log.state.base);
     while (this.end < log.end) {
-      const { bytes, start, end, count } = log.rangeAfter(this.end, BYTES_MAX);
+      const { bytes, start, end, count } = log.rangeAfter(this.end, this.#bytesMax);
       this.#out.copy(bytes, start, end);
       this.#count += count;
       if (this.isFull) return;
@@ -49,7 +49,10 @@ export class KeptEntries {
     return this.#after + this.#count;
   }
   get isFull(): boolean {
-    return this.#byteCount + this.#out.length > BYTES_MAX;
+    return this.#byteCount + this.#out.length > this.#bytesMax;
+  }
+  get #bytesMax(): number {
+    return SEGMENTS_MAX * this.#log.segmentBytes;
   }
   /** Appends a new entry of the replication log. */
   add(bytes: Uint8Array, start: number, end: number): void {

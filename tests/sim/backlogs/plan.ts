@@ -17,8 +17,11 @@ export type ViolationKind = keyof typeof invariants;
 export const loads = ["overwrites", "homes", "sessions", "increments"] as const;
 export type Load = typeof loads[number];
 
-/** `absence`: a replica misses most of the outage, and is then the primary. `flap`: the link is back for a moment. */
-export const faults = ["restart", "kill", "power", "absence", "flap"] as const;
+/**
+ * `absence`: a replica misses most of the outage, and is then the primary. `flap`: the link is back for a moment.
+ * `blackout`: all machines of a region lose power.
+ */
+export const faults = ["restart", "kill", "power", "absence", "flap", "blackout"] as const;
 export type Fault = typeof faults[number];
 
 export interface Plan {

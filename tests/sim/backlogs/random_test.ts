@@ -4,6 +4,12 @@ import { simSeeds } from "../../support/sim_seeds.ts";
 import { generate, loads } from "./plan.ts";
 import { simulate } from "./simulate.ts";
 
+/** Runs a seed without its blackout, which would change the history. */
+function replay(seed: number) {
+  const plan = generate(seed);
+  return simulate({ ...plan, faults: plan.faults.filter((fault) => fault !== "blackout") }, seed);
+}
+
 for (const load of loads) {
   for (const seed of simSeeds(1)) {
     Deno.test(`an outage that outgrows the disks loses no write: ${load} (seed ${seed})`, async () => {
@@ -19,17 +25,28 @@ Deno.test("the later expiry time wins although a node in front of Redis was kill
 });
 
 Deno.test("a primary refuses increments when the backlogs of fuller followers have no room for them", async () => {
-  assertEquals(await simulate(generate(1060), 1060), []);
+  assertEquals(await replay(1060), []);
 });
 
 Deno.test("the snapshots of a key that two busy regions settle again and again don't fill the backlog", async () => {
-  for (const seed of [2020, 4013, 5075]) assertEquals(await simulate(generate(seed), seed), []);
+  for (const seed of [2020, 4013, 5075]) assertEquals(await replay(seed), []);
 });
 
 Deno.test("a resync that begins again still sends the write that a kill has left only in Redis", async () => {
-  assertEquals(await simulate(generate(3188), 3188), []);
+  assertEquals(await replay(3188), []);
 });
 
 Deno.test("a key is settled although the only node in front of Redis restarts just after a resync", async () => {
-  assertEquals(await simulate(generate(10097), 10097), []);
+  assertEquals(await replay(10097), []);
+});
+
+Deno.test("the changes that a resync replays don't fill the backlog", async () => {
+  assertEquals(await replay(11085), []);
+});
+
+Deno.test("a backlog in front of Redis survives a power failure of its whole region", async () => {
+  const plan = { store: "redis", bytesPerSecond: 1e6, load: "overwrites", faults: ["blackout"] } as const;
+  for (const [eu, seed] of [[1, 4], [3, 2]] as const) {
+    assertEquals(await simulate({ ...plan, nodes: { eu, us: 1 } }, seed), []);
+  }
 });

@@ -35,6 +35,10 @@ async function run(world: OutageWorld): Promise<void> {
   world.cut("us");
   await world.sleep(1000);
 
+  // Only the backlogs know which of these writes is later.
+  for (const order of plan.faults.includes("blackout") ? [regions, regions.toReversed()] : []) {
+    for (const region of order) await world.set(region, `m:first-in-${order[0]}`, region);
+  }
   const absent = plan.faults.includes("absence") ? world.in("eu").at(-1) : undefined;
   await absent?.stop();
   const dueAt = new Map(plan.faults.map((fault) => [fault, fault === "absence" ? ROUNDS - 20 : random.below(ROUNDS)]));
@@ -163,6 +167,7 @@ async function strike(world: OutageWorld, fault: Fault): Promise<void> {
     await world.sleep(200 + world.random.below(1500));
     return world.cut("us");
   }
+  if (fault === "blackout") return await blackOut(world, world.in(world.pick(Object.keys(world.plan.nodes))));
   if (fault !== "absence") {
     const region = world.in(world.pick(Object.keys(world.plan.nodes)));
     if (region.every(({ isUp }) => isUp)) await restart(world, world.pick(region), fault);
@@ -171,6 +176,16 @@ async function strike(world: OutageWorld, fault: Fault): Promise<void> {
   const others = world.in("eu").filter(({ isUp }) => isUp);
   await start(world, world.in("eu").at(-1)!);
   for (const machine of others) await restart(world, machine, "restart");
+}
+async function blackOut(world: OutageWorld, region: readonly Machine[]): Promise<void> {
+  if (!region.every(({ isUp }) => isUp)) return;
+  for (const machine of region) machine.kill();
+  for (const { volume: { store: { disk, redis } } } of region) {
+    disk!.losePower();
+    redis?.losePower((unsynced) => world.random.below(unsynced.length + 1));
+    redis?.start();
+  }
+  await Promise.all(region.map((machine) => start(world, machine)));
 }
 async function restart(world: OutageWorld, machine: Machine, how: Fault): Promise<void> {
   if (how === "restart") await machine.stop();

@@ -50,6 +50,10 @@ export class OutageWorld extends Regions<ViolationKind> {
     const disk = new SimDisk(new SeededRandom(this.random.below(2 ** 32)), UNIT_BYTES);
     disk.capacity = DISK_BYTES;
     Object.assign(volume.store, { disk });
+    if (this.plan.faults.includes("blackout") && volume.store.redis !== undefined) {
+      volume.store.redis.aof.settings.set("appendonly", "yes");
+      Object.assign(volume.store, { flushMs: { file: 20, folder: 20 } });
+    }
     return volume;
   }
 
@@ -58,8 +62,9 @@ export class OutageWorld extends Regions<ViolationKind> {
     const machine = this.pick(this.in(region).filter(({ node }) => node !== undefined));
     using client = (await machine.connect())!;
     let reply = await client.call(...command);
-    // A home whose only node has restarted during the cut needs the command that its error names.
-    if (this.in(region).length === 1 && /confirmed that it is still the home/.test(describeReply(reply))) {
+    // A home whose nodes have all restarted during the cut needs the command that its error names.
+    const mayHaveRestarted = this.in(region).length === 1 || this.plan.faults.includes("blackout");
+    if (mayHaveRestarted && /confirmed that it is still the home/.test(describeReply(reply))) {
       await paste(machine, describeReply(reply));
       reply = await client.call(...command);
     }
