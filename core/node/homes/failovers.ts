@@ -34,6 +34,9 @@ const BEHIND_MS = 750;
 const HEALING_MS = 2_000;
 const HEALING_MS_MAX = 300_000;
 const CHECK_MS = 50;
+/** An operator's change outlasts this many ring changes. */
+const RING_CHANGES_MAX = 3;
+const CHANGING_RING = { failure: "the ring is changing; try again when dynomite status shows no moving keys" };
 const OVERTAKEN = { failure: "a failover has overtaken the change; see dynomite home --list" };
 
 export interface FailoverNode extends FencingNode {
@@ -141,7 +144,19 @@ export class Failovers {
   /** Makes an operator's change. A rule that loses its successors stays moving, for an ordinary fence. */
   change(wish: Wish): Promise<RoundOutcome> {
     const isStale = () => this.#rules.some(({ failover }) => failover!.stale.includes(wish.home!));
-    return this.#inTurn(() => this.#run(wish, wish.successors.length > 0 && isStale()));
+    const { clock, logs } = this.#node;
+    return this.#inTurn(async () => {
+      for (let left = RING_CHANGES_MAX;; left--) {
+        const ids = logs.routing.ids.join();
+        const outcome = await this.#run(wish, wish.successors.length > 0 && isStale());
+        // A ring change ends the logs that the round has fenced, so it begins again with the new ones.
+        const isInterrupted = logs.router.hasPausedClients || logs.routing.ids.join() !== ids;
+        if (!("failure" in outcome) || !isInterrupted) return outcome;
+        const deadline = clock.now() + FENCE_MS;
+        while (logs.router.hasPausedClients && clock.now() < deadline) await sleep(CHECK_MS, clock);
+        if (left === 0 || logs.router.hasPausedClients) return CHANGING_RING;
+      }
+    });
   }
   #inTurn<T>(run: () => Promise<T>): Promise<T> {
     const task: Promise<T> = (this.#task ?? Promise.resolve()).then(run).finally(() => {

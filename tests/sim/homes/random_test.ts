@@ -24,3 +24,7 @@ for (const [mode, name, seeds] of runs) {
     });
   }
 }
+
+Deno.test("a change of a rule with successors outlasts a ring change", async () => {
+  assertEquals((await simulate(generate(2015, { mode: "failover" }), 2015)).violations, []);
+});
