@@ -126,8 +126,10 @@ class Blocked implements BlockedRequest, ReplySink {
     this.#finish();
     const isUsed = this.#reason !== Unblock.Disconnected && this.#sink.onReply(this.#target, reply);
     if (isUsed) return true;
-    const { parts, log } = this.#primary;
-    putBack(protocol.blocking!, this.copy, reply, followingHome(this.#primary, parts, () => log), logger);
+    const { parts, log, level } = this.#primary;
+    const send = (undo: Request, sink: ReplySink, target: number) =>
+      void parts.router.submit(log, commandOf(undo), level, new LogReply(protocol, sink, target));
+    putBack(protocol.blocking!, this.copy, reply, followingHome({ send }, parts, () => log), logger);
     return false;
   }
   onFailure(_: number, failure: Failure): void {

@@ -242,3 +242,14 @@ testInRegions("a request that failed before a forced move doesn't overwrite a la
   await world.sleep(3000);
   await assertCopies(world, "GET key", "later");
 });
+
+testInRegions("a pop that times out during a failover is tried at the new home", SMALL, async (world) => {
+  const [eu, us, ap] = await begin(world);
+  assertEquals(await call(us, "RPUSH jobs a"), "1");
+  world.cut("eu");
+  const pops = await Promise.all([call(ap, "BLPOP jobs 0.4"), call(us, "BLPOP none 0.4")]);
+  assertEquals(pops, ['["jobs","a"]', "null"]);
+  world.cut();
+  await untilHealed(world);
+  assertEquals(await call(eu, "LLEN jobs"), "0");
+});
