@@ -58,6 +58,8 @@ export interface SpanContext {
   /** The keys that the datacenter of the shards may not use. */
   readonly away?: AwayKeys | undefined;
   readonly ranges: readonly number[];
+  /** See `ClusterView.ringNumber`. */
+  readonly ringNumber?: number | undefined;
   readonly rangeOf: (key: KeyName) => number;
   /** Like `rangeOf`, for the key `bytes[start, end)`. */
   readonly rangeAt: (bytes: Uint8Array, start: number, end: number, database: number) => number;

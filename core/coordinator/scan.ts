@@ -11,7 +11,8 @@
  *
  * A *place* is the number of a node in a cursor. All nodes number the places alike, so a scan can continue at any of
  * them. The numbers depend on the ring and on the keys that are kept together: after keys have moved, a cursor names no
- * place, and the scan starts again. If the node of a cursor fails, another rack repeats its part. A datastore's cursor
+ * place, and the scan starts again. An agreed ring has a *band* of places that the next 15 don't use; a leaderless one
+ * has only a hash. If the node of a cursor fails, another rack repeats its part. A datastore's cursor
  * is below 2^40, so that of the client is exact as a double.
  */
 import { CURSOR_LIMIT, CURSOR_STEP, withCursor, withReplacedCursor } from "../frontend/cursors.ts";
@@ -31,6 +32,8 @@ const LIMIT = BigInt(CURSOR_LIMIT);
 const PLACES = CURSOR_STEP - 1;
 /** Added to the places of short and raised cursors. */
 const PLACE_OFFSET = CURSOR_STEP / 2;
+const BANDS = 16;
+const BAND_PLACES = PLACE_OFFSET / BANDS;
 
 /** A rack as scans visit it. */
 export interface ScannedRack {
@@ -65,7 +68,11 @@ export interface ScanStep {
 }
 
 /** Numbers the nodes of the racks. The result doesn't depend on the order of either. */
-export function scannedRacksOf(racks: readonly Rack[], groups: KeyGroups | undefined): ScannedRack[] {
+export function scannedRacksOf(
+  racks: readonly Rack[],
+  groups: KeyGroups | undefined,
+  ringNumber?: number,
+): ScannedRack[] {
   const described = racks.map(({ datacenter, name, nodes }) => {
     const sorted = nodes.toSorted((a, b) => Math.min(...a.tokens) - Math.min(...b.tokens));
     const layout = nodes.length === 1 ? "" : sorted.map(({ tokens }) => tokens.toSorted((a, b) => a - b)).join(" ");
@@ -74,6 +81,8 @@ export function scannedRacksOf(racks: readonly Rack[], groups: KeyGroups | undef
   const byName = described.toSorted((a, b) => a.name < b.name ? -1 : 1);
   const ring = encode(byName.map(({ name, layout }) => name + layout).join() + groupsText(settled(groups, false)));
   let place = hashByName.murmur(ring, 0, ring.length) >>> 0;
+  const room = BAND_PLACES - racks.reduce((count, { nodes }) => count + nodes.length, 0);
+  if (ringNumber !== undefined && room > 0) place = ringNumber % BANDS * BAND_PLACES + place % room;
   for (const rack of byName) {
     rack.firstPlace = place % PLACES;
     place += rack.nodes.length;

@@ -44,3 +44,15 @@ for (const next of [0, 3]) {
     assertEquals(await scanAround(cluster, restart, next), keys.length);
   });
 }
+
+Deno.test("SCAN misses no key when a node joins, and all nodes take each other's cursors", async () => {
+  const conf = { ...options.conf, enableGossip: true, gossipIntervalMs: 200 };
+  await using cluster = await SimCluster.start(racks(3), { ...options, conf });
+  const views = () => cluster.nodes.map(({ running }) => running.node.coordinator.cluster);
+  const grow = async () => {
+    const [{ ringNumber }, { datacenter, rack }] = [views()[0]!, cluster.nodes[0]!.conf];
+    await cluster.add({ datacenter, rack, tokens: [2 ** 31] }, [0, 1, 2]);
+    await cluster.clock.until(() => views().every((view) => view.ringNumber === ringNumber! + 2));
+  };
+  assertEquals(await scanAround(cluster, grow, 3), keys.length);
+});

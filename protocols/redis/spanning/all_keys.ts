@@ -14,6 +14,7 @@ export interface AllKeys {
   /** The keys that match, after the writes of the request so far. */
   list(database: number, pattern: Uint8Array): readonly string[];
   readonly ranges: readonly number[];
+  readonly ringNumber: number | undefined;
   /** A page of one shard, without the keys that the request has deleted. Undefined until it is fetched. */
   page(filter: ScanFilter, range: number, cursor: string): ScanPage | undefined;
   /** The keys that the request has written. Later pages leave them out. */
@@ -55,7 +56,7 @@ function scan(command: Request, keys: AllKeys): Reply {
   const words = ["match", "type"].flatMap((name) => options.has(name) ? [name, decodeLatin1(options.get(name)!)] : []);
   const filter = { database, words, count };
   const ranges = keys.ranges.toSorted((a, b) => a - b);
-  const tag = ranges.reduce((hash, range) => (31 * hash + range) % RING_TAGS, 0);
+  const tag = (keys.ringNumber ?? ranges.reduce((hash, range) => (31 * hash + range) % RING_TAGS, 0)) % RING_TAGS;
   const places = BigInt(RING_TAGS * ranges.length);
   const given = BigInt(/\d+/.exec(decodeLatin1(command.arg(1)))?.[0] ?? 0) - CURSOR_MIN;
   const isStart = given < 0n || Number(given % places) % RING_TAGS !== tag;

@@ -79,7 +79,7 @@ export class FetchedKeys {
   byteCount = 0;
   /** The number of keys in the pages of scans. */
   scannedCount = 0;
-  readonly #context: Pick<SpanContext, "rangeOf" | "ranges" | "countReceivers">;
+  readonly #context: Pick<SpanContext, "rangeOf" | "ranges" | "ringNumber" | "countReceivers">;
   readonly #keys = new Map<string, FetchedKey>();
   readonly #replies = new Map<string, Reply>();
   readonly #lists = new Map<string, readonly string[]>();
@@ -93,7 +93,7 @@ export class FetchedKeys {
   readonly #probed = new Map<string, KeyName>();
   readonly #asked = new Map<string, { readonly name: KeyName; add(reads: Batch): () => void }>();
 
-  constructor(context: Pick<SpanContext, "rangeOf" | "ranges" | "countReceivers">) {
+  constructor(context: Pick<SpanContext, "rangeOf" | "ranges" | "ringNumber" | "countReceivers">) {
     this.#context = context;
   }
 
@@ -102,6 +102,9 @@ export class FetchedKeys {
   }
   get ranges(): readonly number[] {
     return this.#context.ranges;
+  }
+  get ringNumber(): number | undefined {
+    return this.#context.ringNumber;
   }
   /** The number of keys and replies so far. */
   get count(): number {

@@ -364,6 +364,9 @@ export class ScratchRun implements AllKeys, WriteRecorder {
   get ranges(): readonly number[] {
     return this.#fetched.ranges;
   }
+  get ringNumber(): number | undefined {
+    return this.#fetched.ringNumber;
+  }
   beginScan({ database, words }: ScanFilter): readonly string[] {
     const reply = this.#here(database, bytesOf(["SCAN", 0, "COUNT", 2 ** 30, ...words]));
     const keys = textsOf(new ReplyCursor().begin(reply).next().next()).filter((key) =>

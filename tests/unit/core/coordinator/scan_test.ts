@@ -9,13 +9,13 @@ import { replyMemory } from "../../../support/reply_memory.ts";
 const protocol = new RedisProtocol();
 
 /** The cluster as its first node sees it. The node `b2` is in rack b and has the token 2. */
-function clusterOf(names: readonly string[], down: readonly string[] = []) {
+function clusterOf(names: readonly string[], down: readonly string[] = [], ringNumber?: number) {
   const nodes = names.map((name) => {
     return { name, host: name, port: 8101, datacenter: "dc1", rack: name[0]!, tokens: [Number(name.slice(1))] };
   });
   const topology = buildTopology(1, nodes[0]!, nodes.slice(1));
   const replicas = names.map((name) => ({ name, up: !down.includes(name), send() {} }));
-  return createClusterView(topology, replicas, protocol, replyMemory());
+  return createClusterView(topology, replicas, protocol, replyMemory(), { ids: [], ringNumber });
 }
 function stepsAt(cursor: bigint, names: readonly string[], down: readonly string[] = [], mayRepeat = true): string[] {
   return scanSteps(cursor, clusterOf(names, down), mayRepeat).map(({ node, cursor }) => `${names[node]}:${cursor}`);
@@ -85,4 +85,21 @@ Deno.test("nextCursor() has 31 bits if the datastore leaves room, and no version
       assertEquals([other.nodeInRack, other.cursor], continues ? [1, own] : [0, 0n]);
     }
   }
+});
+
+Deno.test("scanSteps() never takes a cursor of the last 15 agreed rings for its own", async () => {
+  const ring = fc.uniqueArray(fc.nat(999), { minLength: 1, maxLength: 85 })
+    .map((tokens) => [..."abc"].flatMap((rack) => tokens.map((token) => `${rack}${token}`)));
+  const own = fc.constantFrom(0n, 1n, 8192n, 2n ** 18n + 1n, 2n ** 31n - 8192n, 2n ** 39n);
+  const age = fc.integer({ min: 1, max: 15 });
+  const property = fc.property(ring, ring, fc.nat(100), age, own, (before, after, number, age, own) => {
+    const [former, current] = [clusterOf(before, [], number), clusterOf(after, [], number + age)];
+    for (const rack of former.scannedRacks) {
+      for (const [nodeInRack, node] of rack.nodes.entries()) {
+        const cursor = nextCursor({ rack, nodeInRack, node, cursor: 0n, mayShorten: true }, own);
+        if (cursor !== 0n) assertEquals(scanSteps(cursor, current, false, true), []);
+      }
+    }
+  });
+  await fc.assert(property, { seed: 1 });
 });
