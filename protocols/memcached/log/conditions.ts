@@ -19,7 +19,8 @@ function requestIn({ bytes }: Effect) {
   const name = words[0]!;
   const flags = name.length === 2 ? words.slice(name === "ms" ? 3 : 2) : [];
   const flag = (letter: string) => flags.findLast((word) => word[0] === letter)?.slice(1);
-  return { name, words, flag, data: bytes.subarray(end + 2, bytes.length - 2) };
+  const length = Number(words[name === "ms" ? 2 : 4] ?? 0);
+  return { name, words, flag, data: bytes.subarray(end + 2, end + 2 + length) };
 }
 
 /** The effects have absolute times, in seconds. A negative one has passed. */
@@ -46,11 +47,8 @@ export const itemConditions: ConditionCodec = {
     for (const effect of effects) {
       const { name, words, flag, data } = requestIn(effect);
       const mode = flag("M")?.toUpperCase();
-      if (effect.kind === EffectKind.Overwrite) {
-        // A copy of a stale item has a second request.
-        if (name !== "md" && data.length !== Number(words[name === "ms" ? 2 : 4])) return undefined;
-        value = name === "md" ? undefined : data;
-      } else if (value === undefined) continue;
+      if (effect.kind === EffectKind.Overwrite) value = name === "md" ? undefined : data;
+      else if (value === undefined) continue;
       else if (name === "append" || mode === "A") value = concatBytes(value, data);
       else if (name === "prepend" || mode === "P") value = concatBytes(data, value);
       else if (effect.kind === EffectKind.Commutative && /^(0|[1-9]\d{0,17})$/.test(decodeLatin1(value))) {

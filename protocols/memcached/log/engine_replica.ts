@@ -29,11 +29,13 @@ import { isError } from "../reply_parser.ts";
 import { existsCommand, existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
 import {
+  claimOf,
   comparesCas,
   effectsOf,
   flushEffect,
   flushTimeOf,
   hasFlag,
+  hasWon,
   mayCreate,
   mayHaveCondition,
 } from "./write_effects.ts";
@@ -58,8 +60,9 @@ export class ItemLogs extends EngineLogs {
 function itemOf({ items }: Engine, key: Uint8Array): Item | undefined {
   if (items.load(key) === 0) return undefined;
   const { value, flags, expiresAt, cas, marks } = items;
-  const [isStale, hasBinaryKey] = [(marks & ItemMark.Stale) !== 0, (marks & ItemMark.BinaryKey) !== 0];
-  return { value, flags, expiresAt, cas, isStale, hasBinaryKey };
+  const has = (mark: number) => (marks & mark) !== 0;
+  const [isStale, isWon, hasBinaryKey] = [has(ItemMark.Stale), has(ItemMark.Won), has(ItemMark.BinaryKey)];
+  return { value, flags, expiresAt, cas, isStale, isWon, hasBinaryKey };
 }
 
 class ItemReplica extends EngineReplica {
@@ -121,7 +124,7 @@ class ItemReplica extends EngineReplica {
       const refusal = engine.guard?.refusalOf(request);
       if (refusal !== undefined) return this.#refuse(`SERVER_ERROR ${refusal}`);
       engine.guard?.enter(request, command.sender ?? "");
-      if (request.command.access !== Access.Write) return this.#run(request);
+      if (request.command.access !== Access.Write) return this.#read(request);
       if (request.command === rewriteCommand) return this.#rewrite(request);
       if (request.command.name !== "flush_all") return this.#write(request, now);
       const time = flushTimeOf(request, now);
@@ -135,6 +138,11 @@ class ItemReplica extends EngineReplica {
       }
       return internalError(error);
     }
+  }
+  #read(request: Request): Reply {
+    const reply = this.#run(request);
+    if (request.command.name === "mg" && hasWon(reply)) this.#effects.add(claimOf(request.arg(1)));
+    return reply;
   }
   #write(write: Request, now: number): Reply {
     const { engine, engine: { items, random }, executor } = this.#host;

@@ -28,6 +28,8 @@ export interface Item {
   readonly cas: number;
   /** True if the item was invalidated (`md` with flag I). */
   readonly isStale: boolean;
+  /** True if a client has got the right to recache it (flag W). */
+  readonly isWon?: boolean;
   /** True if the key is returned in base64. */
   readonly hasBinaryKey: boolean;
 }
@@ -81,6 +83,7 @@ export function itemIn({ bytes, start, end }: ByteRange, nowMs: number): Item | 
     expiresAt: seconds < 0 ? 0 : (Math.floor(nowMs / 1000) + seconds) * 1000,
     cas: 0,
     isStale: flags.includes("X"),
+    isWon: flags.includes("Z"),
     hasBinaryKey: false,
   };
 }
@@ -97,7 +100,16 @@ export function storeRequest(key: string, { value, flags, expiresAt, hasBinaryKe
 export function copyOf(key: string, item: Item | undefined): Effect {
   if (item === undefined) return deletionOf(key);
   const invalidation = item.isStale ? [metaRequest("md", key, ["I"])] : [];
-  return effectOf(EffectKind.Overwrite, key, item.cas, storeRequest(key, item), ...invalidation);
+  const claim = item.isWon ? claimRequests(key, item.expiresAt === 0) : [];
+  return effectOf(EffectKind.Overwrite, key, item.cas, storeRequest(key, item), ...invalidation, ...claim);
+}
+/**
+ * Uses up the right to recache an item, so that later readers get flag Z. Without it, the empty item of `mg N` would
+ * look like a value. Flag R wins only an item that is stale or expires, so a permanent one gets a time for a moment.
+ */
+export function claimRequests(key: string, isPermanent = false): Uint8Array[] {
+  const steps = isPermanent ? [["T60", "R120"], ["T0"]] : [[`R${SECONDS_MAX}`]];
+  return steps.map((flags) => metaRequest("mg", key, ["u", ...flags]));
 }
 export function deletionOf(key: string, kind: EffectKind = EffectKind.Overwrite): Effect {
   return effectOf(kind, key, 0, metaRequest("md", key, []));

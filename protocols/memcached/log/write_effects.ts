@@ -8,6 +8,7 @@
  *     incr, decr, append, touch  success      the same
  *     gat 60 a b                              touch a 60, touch b 60
  *     ma k N0 J5, mg k N30       created      ms
+ *     mg                         flag W       mg k R, which takes that right at the other replicas, too
  *     delete                     any          md: a server can have evicted a key that other replicas still have
  *     any other                  a miss       md, for the replicas of this log only, and for the same reason
  *
@@ -18,14 +19,14 @@
  */
 import { type Condition, noteOf, Test } from "../../../core/effects/conditions.ts";
 import { type Effect, EffectKind } from "../../../core/effects/effect.ts";
-import { decodeLatin1, encodeLatin1, LF, NO_BYTES, ZERO } from "../../../core/lib/bytes.ts";
+import { CR, decodeLatin1, encodeLatin1, LF, NO_BYTES, SPACE, ZERO } from "../../../core/lib/bytes.ts";
 import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import { type MemcachedCommand, Syntax } from "../commands.ts";
 import { RELATIVE_SECONDS_MAX } from "../expiry.ts";
 import { startsWith } from "../reply_parser.ts";
 import { digestOf } from "./conditions.ts";
-import { deletionOf, effectOf, metaRequest, partsOf, requestOf } from "./item_effects.ts";
+import { claimRequests, deletionOf, effectOf, metaRequest, partsOf, requestOf } from "./item_effects.ts";
 
 /** What the datastore knows about a write that it has run. */
 export interface Outcome {
@@ -46,6 +47,7 @@ export interface Outcome {
 
 /** The values with which clients create a list for `append`, or a counter. */
 const STARTS = ["", "0", "1"];
+const LETTER_W = 0x57;
 const MISSES = ["NOT_FOUND", "NF", "EN"];
 const REFUSALS = ["NOT_STORED", "NS", "EXISTS", "EX"];
 
@@ -83,8 +85,25 @@ export function mayHaveCondition({ command: { name } }: Request): boolean {
   return name === "add" || name === "replace" || name === "cas" || name.length === 2;
 }
 
+/** True if the reply to `mg` grants the right to recache the item. */
+export function hasWon({ bytes, start, end, kind }: Reply): boolean {
+  for (let i = start; i < end && bytes[i] !== CR; i++) {
+    if (bytes[i] === SPACE && bytes[i + 1] === LETTER_W) return kind !== ReplyKind.Error;
+  }
+  return false;
+}
+/** The effect of such a request for an existing item, even if it is a read. */
+export function claimOf(key: Uint8Array): Effect {
+  return effectOf(EffectKind.Exact, decodeLatin1(key), 0, ...claimRequests(decodeLatin1(key)));
+}
+
 /** Returns the effects of an executed write. `write` must have absolute times, and must not be `flush_all`. */
 export function effectsOf(write: Request, outcome: Outcome): Effect[] {
+  const changes = changesOf(write, outcome);
+  const claims = write.command.name === "mg" && hasWon(outcome.reply) && (outcome.existed || !mayCreate(write));
+  return claims ? [...changes, claimOf(write.arg(1))] : changes;
+}
+function changesOf(write: Request, outcome: Outcome): Effect[] {
   const { reply, evictsSilently } = outcome;
   const { name, syntax } = write.command as MemcachedCommand;
   const words = wordsOf(write);
@@ -182,7 +201,8 @@ function repeat(
     // The later flag takes precedence.
     const time = `T${(name === "ms" ? vivify : only("NT").at(-1)!).slice(1)}`;
     const kept = only(name === "ms" ? "bF" : "b");
-    return [EffectKind.Overwrite, partsOf(["ms", key, `${value.length}`, time, ...kept], value)];
+    const claim = name === "mg" ? claimRequests(decodeLatin1(write.arg(1)), Number(time.slice(1)) === 0) : [];
+    return [EffectKind.Overwrite, [...partsOf(["ms", key, `${value.length}`, time, ...kept], value), ...claim]];
   }
   switch (name) {
     case "incr":
