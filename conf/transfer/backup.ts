@@ -3,6 +3,7 @@ import { type LocalFile, openLocal, scratchFolder } from "../../core/backup/scra
 import type { Recipients } from "../../core/backup/age.ts";
 import { replaceFile } from "../../core/backup/local_files.ts";
 import type { SavedRule } from "../../core/backup/saved_rules.ts";
+import type { SavedSearch } from "../../core/backup/saved_search.ts";
 import { readLibraries } from "../../protocols/redis/rdb/libraries.ts";
 import type { Entry } from "../../protocols/redis/rdb/rdb_file.ts";
 import { NoSnapshot, readOneByOne, readSnapshots, type SourceParts } from "./backup_sources.ts";
@@ -22,6 +23,7 @@ export interface BackupParts extends SourceParts {
   readonly recipients: Recipients | undefined;
   readonly stateDir: string;
   readonly rules: readonly SavedRule[];
+  readonly search?: SavedSearch | undefined;
   /** Replaces the reading of a Redis cluster. */
   readonly writeKeys?: WriteKeys | undefined;
 }
@@ -48,6 +50,7 @@ async function writePlain(file: LocalFile, path: string, parts: BackupParts): Pr
   const writer = await (parts.writeKeys ?? writeKeys)(file, folder, parts)
     .finally(() => Deno.remove(folder, { recursive: true }).catch(() => {}));
   writer.writeRules(parts.rules);
+  writer.writeSearch(parts.search);
   await writer.finish();
   return writer.keys;
 }

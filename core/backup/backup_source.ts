@@ -2,6 +2,7 @@
 import { array, boolean, type InferOutput, number, object, optional, record, string, union } from "valibot";
 import type { ConfigBody } from "../reports/admin_bodies.ts";
 import { savedRules } from "./saved_rules.ts";
+import { searchCommands } from "./saved_search.ts";
 
 export const backupSource = object({
   /** The cluster's id, if it has one. */
@@ -34,6 +35,7 @@ export const sourceReply = object({
   options: optional(clusterOptions),
   rules: optional(savedRules),
   groups: optional(groupNames),
+  search: optional(searchCommands),
   /** The node's time, in Unix ms. */
   time: number(),
 });

@@ -113,7 +113,7 @@ export interface Turn {
   abort(): void;
 }
 
-export interface StateChanges {
+export interface StateChanges extends Pick<DefinitionHost, "valuesOf"> {
   /** See `DefinitionKeeper.changeOf`. Always undefined in a cluster that doesn't agree on changes. */
   changeOf(request: Request, session: Session, isPartitioned: boolean): StateChange | Failure | undefined;
   /** `isForced`: the turn needs no quorum. `usesDatastore`: the datastore first gets all earlier changes. */

@@ -25,6 +25,7 @@ import type { Connection } from "../../../protocols/redis/wire/client/connection
 import { FeedReader } from "../../../protocols/redis/wire/client/feed_reader.ts";
 import { elementsOf, ErrorReply, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { keyCountsIn, sum } from "../keys.ts";
+import { indexesIn, LIST_INDEXES, savedSearchOf } from "../search_indexes.ts";
 
 /** A node that is silent for this time is left for another one. Leaving costs more during a snapshot. */
 export const SILENCE_MS = 5000;
@@ -74,6 +75,7 @@ export class BackupAgent {
   readonly #outdated = new WeakSet<Connection>();
   /** The connections whose user may not count the keys. */
   readonly #uncounted = new WeakSet<Connection>();
+  readonly #indexRefusals = new WeakMap<Connection, ErrorReply>();
 
   constructor(parts: BackupAgentParts) {
     this.#parts = parts;
@@ -239,7 +241,10 @@ export class BackupAgent {
     // Each denial would appear in ACL LOG.
     if (info instanceof ErrorReply && info.text.startsWith("NOPERM")) this.#uncounted.add(control);
     const reply = await control.expect(["DYNO_BACKUP", "SOURCE"]);
-    const { source, settings, options, rules, groups, time } = parse(sourceReply, JSON.parse(textOf(reply)));
+    const { source, settings, options, rules, groups, search: commands = [], time } = parse(
+      sourceReply,
+      JSON.parse(textOf(reply)),
+    );
     source.nodes = [address, ...source.nodes.filter((node) => addressOf(node) !== addressOf(address))].slice(
       0,
       ADDRESSES_MAX,
@@ -253,9 +258,11 @@ export class BackupAgent {
       ? undefined
       : elementsOf(list).map((line) => decodeLatin1(line as Uint8Array));
     if (info instanceof Uint8Array && time !== undefined) recorder.noteCount(sum(keyCountsIn(info).values()), time);
-    const setup = { users, settings, options, rules, groups, cluster: source.cluster };
+    const search = savedSearchOf(commands, await this.#indexesAt(control));
+    const setup = { users, settings, options, rules, groups, search, cluster: source.cluster };
     if (JSON.stringify(setup) !== JSON.stringify(recorder.setup)) {
       if (users === undefined) this.#parts.notice(`not saving the users: ${textOf(list)}`);
+      if (search?.unsaved.length) this.#parts.notice(`not saving the search indexes ${search.unsaved.join(", ")}`);
       const barred = barredIn(rules ?? [], source.datacenter);
       if (barred !== undefined) this.#parts.notice(barred.notice);
       recorder.setup = setup;
@@ -263,6 +270,12 @@ export class BackupAgent {
     const { storedUntil } = this.#uploader;
     if (storedUntil !== undefined) await control.expect(["DYNO_BACKUP", "STORED", String(storedUntil)]);
     if (!this.#outdated.has(control)) await this.#exchangeNews(control);
+  }
+  /** A refusal is remembered, because each would count as an error, or appear in ACL LOG. */
+  async #indexesAt(control: Connection): Promise<readonly string[]> {
+    const reply = this.#indexRefusals.get(control) ?? (await control.call([LIST_INDEXES]))[0];
+    if (reply instanceof ErrorReply && /^(NOPERM|ERR un)/.test(reply.text)) this.#indexRefusals.set(control, reply);
+    return indexesIn(reply);
   }
   async #exchangeNews(control: Connection): Promise<void> {
     const [recorder, { notice }] = [this.#recorder, this.#parts];

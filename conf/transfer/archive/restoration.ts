@@ -189,6 +189,7 @@ async function writeState(file: LocalFile, plan: Plan, moment: Moment, parts: Re
     if (++chunks % 100 === 0) await sleep(0);
   }
   writer.writeRules(setup?.rules ?? []);
+  if (selection.isAll) writer.writeSearch(setup?.search);
   if (selection.isAll) writer.writeLibraries(replay.libraries);
   await writer.finish();
   return { time, keys: writer.keys, setup };

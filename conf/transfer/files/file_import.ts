@@ -7,6 +7,7 @@
  */
 import { describeKey, TransferError } from "../../../core/backup/errors.ts";
 import type { SavedRule } from "../../../core/backup/saved_rules.ts";
+import type { SavedSearch } from "../../../core/backup/saved_search.ts";
 import { amount } from "../../../core/lib/amounts.ts";
 import { decode } from "../../../core/lib/bytes.ts";
 import { describeReadError } from "../../../core/system/read_error.ts";
@@ -15,6 +16,7 @@ import { compareKeys, type Comparison } from "../comparison.ts";
 import type { Job } from "../job.ts";
 import { sizeOf, type Skipped } from "../key_writer.ts";
 import { idOf, Selection, sum } from "../keys.ts";
+import { restoreSearch } from "../search_indexes.ts";
 import { type CommandFile, describePosition, readCommands, readManifest } from "./command_reader.ts";
 import { isPlain, writePlainCopy } from "./plain_copy.ts";
 import { isRdbFile, RdbFile } from "./rdb_reader.ts";
@@ -83,6 +85,7 @@ export interface Content {
   readonly libraries: readonly Uint8Array[];
   /** The rules of `home` and `merge`, if the file is a backup. */
   readonly rules?: readonly SavedRule[];
+  readonly search?: SavedSearch | undefined;
   /** False if the order of the keys can differ in another run. */
   readonly isResumable: boolean;
   entries(skipped: number): AsyncIterable<readonly Entry[]>;
@@ -96,9 +99,10 @@ export async function importFiles(files: readonly SourceFile[], job: Job): Promi
 
 export async function writeContent(
   content: Content,
-  { writer, progress, state, selection }: Job,
+  job: Job,
   onSkipped?: (skipped: Skipped) => Promise<void>,
 ): Promise<void> {
+  const { writer, progress, state, selection, omitsIndexes } = job;
   const skipped = content.isResumable ? state?.saved.fileKeys ?? 0 : 0;
   if (skipped > 0) progress.notice(`resuming after ${amount(skipped, "key")}`);
   progress.begin("writing", content.keys);
@@ -108,6 +112,7 @@ export async function writeContent(
   await writer.writeAll(content.entries(skipped), (keys) => {
     if (state !== undefined && content.isResumable) state.saved.fileKeys += keys;
   }, onSkipped);
+  if (content.search !== undefined && !omitsIndexes && state !== undefined) await restoreSearch(content.search, job);
 }
 
 export async function compareContent(content: Content, comparison: Comparison, job: Job): Promise<void> {
@@ -147,7 +152,8 @@ export async function readContent(files: readonly SourceFile[], job: Job): Promi
     base.announce(job);
     const { libraries, facts } = base.records;
     const [keys, time] = [sum(base.keys.values()), 1000 * Number(facts.get("ctime")) || undefined];
-    return { keys, time, libraries, rules: base.rules, isResumable: true, entries: (skipped) => base.entries(skipped) };
+    const { rules, search } = base;
+    return { keys, time, libraries, rules, search, isResumable: true, entries: (skipped) => base.entries(skipped) };
   }
   const replay = new Replay();
   const isUsed = base === undefined ? () => true : await findUsedKeys(parts, replay);

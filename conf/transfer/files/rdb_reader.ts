@@ -1,6 +1,7 @@
 /** Reads an RDB file with as much memory as its largest value needs. */
-import { parse } from "valibot";
+import { type GenericSchema, parse } from "valibot";
 import { type SavedRule, savedRules } from "../../../core/backup/saved_rules.ts";
+import { type SavedSearch, savedSearch } from "../../../core/backup/saved_search.ts";
 import { openLocal } from "../../../core/backup/scratch.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
 import { decode, encodeLatin1, equalBytes } from "../../../core/lib/bytes.ts";
@@ -53,10 +54,17 @@ export class RdbFile {
 
   /** The rules of `home` and `merge`. Throws a TransferError if they are malformed. */
   get rules(): readonly SavedRule[] {
+    return this.#fact("dynomite-rules", savedRules, "rules of home and merge") ?? [];
+  }
+  get search(): SavedSearch | undefined {
+    return this.#fact("dynomite-search", savedSearch, "search indexes");
+  }
+  #fact<T>(name: string, schema: GenericSchema<unknown, T>, what: string): T | undefined {
+    const text = this.records.facts.get(name);
     try {
-      return parse(savedRules, JSON.parse(decode(encodeLatin1(this.records.facts.get("dynomite-rules") ?? "[]"))));
+      return text === undefined ? undefined : parse(schema, JSON.parse(decode(encodeLatin1(text))));
     } catch {
-      throw new TransferError(`${this.name}: the file is damaged: its rules of home and merge are unreadable`);
+      throw new TransferError(`${this.name}: the file is damaged: its ${what} are unreadable`);
     }
   }
 

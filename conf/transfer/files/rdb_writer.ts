@@ -1,5 +1,6 @@
 import type { LocalFile } from "../../../core/backup/scratch.ts";
 import type { SavedRule } from "../../../core/backup/saved_rules.ts";
+import type { SavedSearch } from "../../../core/backup/saved_search.ts";
 import { writeAll } from "../../../core/backup/write_all.ts";
 import { ByteWriter } from "../../../core/lib/bytes.ts";
 import { RdbEncoder } from "../../../protocols/redis/feed/snapshots/rdb_encoder.ts";
@@ -30,6 +31,10 @@ export class RdbWriter {
   /** Stores the rules of `home` and `merge` in an auxiliary field, which Redis ignores (`RdbFile.rules`). */
   writeRules(rules: readonly SavedRule[]): void {
     if (rules.length > 0) writeFact("dynomite-rules", JSON.stringify(rules), this.#out);
+  }
+  /** Likewise (`RdbFile.search`). */
+  writeSearch(search: SavedSearch | undefined): void {
+    if (search !== undefined) writeFact("dynomite-search", JSON.stringify(search), this.#out);
   }
   writeLibraries(codes: readonly Uint8Array[]): void {
     for (const code of codes) writeLibrary(code, this.#out);

@@ -9,6 +9,7 @@ import { elementsOf, textOf } from "../../../protocols/redis/wire/client/resp.ts
 import { checkClock } from "../clocks.ts";
 import { type Job, refuseIndexes } from "../job.ts";
 import { sum } from "../keys.ts";
+import { indexesIn, LIST_INDEXES } from "../search_indexes.ts";
 import { ImportedKeys } from "./imported_keys.ts";
 import type { Importer } from "./importer.ts";
 import { compareServer, findExtraKeys } from "./live_comparison.ts";
@@ -37,7 +38,7 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
   for (const server of servers) {
     using connection = await Connection.open(await server.locate());
     await checkClock(connection.name, async () => (await connection.call([["TIME"]]))[0]);
-    const indexes = elementsOf((await connection.call([["FT._LIST"]]))[0]).map(textOf).join(", ");
+    const indexes = indexesIn((await connection.call([LIST_INDEXES]))[0]).join(", ");
     if (indexes !== "") refuseIndexes(job, `${connection.name} has search indexes (${indexes})`);
   }
   if (state !== undefined) await refuseOwnDatastore(servers, writer.client);

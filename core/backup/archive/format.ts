@@ -30,6 +30,7 @@ import { addressOf } from "../../system/transport.ts";
 import { type BackupSource, backupSource, clusterOptions, groupNames } from "../backup_source.ts";
 import { TransferError } from "../errors.ts";
 import { savedRules } from "../saved_rules.ts";
+import { savedSearch } from "../saved_search.ts";
 import type { Store } from "../stores/store.ts";
 
 const VERSION = 1;
@@ -58,6 +59,7 @@ const setup = object({
   options: optional(clusterOptions),
   rules: optional(savedRules),
   groups: optional(groupNames),
+  search: optional(savedSearch),
   /** The id of the cluster. */
   cluster: optional(string()),
 });

@@ -267,6 +267,9 @@ export class ClusterState implements StateChanges, EvictionMarks {
   }
 
   // ---- Changes
+  valuesOf(kind: string): ReadonlyMap<string, string | null> {
+    return this.#definitions.valuesOf(kind);
+  }
   changeOf(request: Request, session: Session, isPartitioned: boolean): StateChange | Failure | undefined {
     const change = this.isActive ? this.#keeper?.changeOf(request, session, isPartitioned) : undefined;
     if (change === undefined || change instanceof Failure || change.via === "node") return change;

@@ -2,7 +2,7 @@
  * DYNO_BACKUP, for `dynomite backup --follow`. It is on the client port, because nodes don't know each other's stats
  * ports.
  *
- *     SOURCE           describes the cluster, its options and its rules
+ *     SOURCE           describes the cluster, its options, rules and search indexes
  *     STORED ms        the archive can restore this moment
  *     GAP ms text      the archive has a gap that ends at this time
  *     DAMAGE ms text   a damaged or missing object was found at this time
@@ -14,6 +14,7 @@ import { clusterOptionsOf, type SourceReply } from "../../../core/backup/backup_
 import { savedRulesOf } from "../../../core/backup/saved_rules.ts";
 import { backupFaults } from "../../../core/contracts/backup.ts";
 import { encode } from "../../../core/lib/bytes.ts";
+import { creationsOf } from "../protocol/definitions/index_commands.ts";
 import type { Call } from "./call.ts";
 
 export function backup({ args, node, client, out }: Call): void {
@@ -31,6 +32,7 @@ export function backup({ args, node, client, out }: Call): void {
       options: node.settings.options && clusterOptionsOf([...node.settings.options.list()]),
       rules: savedRulesOf(node.homes?.rules ?? []),
       groups: node.groupedKeys?.statuses.filter(({ state }) => state !== "spreading").map(({ name }) => name),
+      search: node.settings.state && creationsOf(node.settings.state),
       time: Math.ceil(node.clock.wall()),
     };
     return out.bulk(encode(JSON.stringify(reply)));

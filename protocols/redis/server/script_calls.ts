@@ -68,13 +68,16 @@ const KEYS_MAX = 1000;
 /** The coordinator sends the prelude instead once it has heard of this node's server. */
 const NEEDS_ENGINE = "TRYAGAIN The script of a restricted user was sent for the embedded engine, but reached a server";
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
+const INDEXES = "ERR Dynomite: A script can't change search indexes, because a resync would undo that. " +
+  "Send such commands by themselves, or in a transaction";
 const WHOLE_VALUES = `ERR Dynomite: ${wholeValueRefusal("The commands of this script can't be recorded, so it")}`;
 
 /** Runs a write with a script. Returns false if the script can't change data, and should run as an ordinary write. */
 export function runScript(replica: ScriptReplica, request: Request, task: ExecuteTask, deadline?: number): boolean {
   const { scripts, effects, clock, link, protocol, rights, codec } = replica.parts;
-  if (scripts.hasCaller(request)) {
-    replica.refuse(NEEDS_ENGINE, task);
+  const problem = scripts.hasCaller(request) ? NEEDS_ENGINE : scripts.definesIndexes(request) ? INDEXES : undefined;
+  if (problem !== undefined) {
+    replica.refuse(problem, task);
     return true;
   }
   const run = scripts.runOf(request);

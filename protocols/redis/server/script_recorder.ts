@@ -23,6 +23,7 @@ import { Packed, PackedReader } from "../effects/message_pack.ts";
 import { Needs, ScriptRun } from "../effects/needs.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import { hasValidKeys, type Script } from "../effects/scripts.ts";
+import { recorders } from "../protocol/definitions/index_commands.ts";
 import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { hasCaller } from "../wire/caller_codec.ts";
 import { CommandWriter } from "../wire/command_writer.ts";
@@ -210,6 +211,16 @@ export class RedisScriptRecorder {
   /** True if the write has a script whose permissions only the embedded engine can check. */
   hasCaller(write: Request): boolean {
     return hasCommand(this.#table, write, this.#part, hasCaller);
+  }
+  /** True if the write has a script that names a command for search indexes, whose change the cluster wouldn't record. */
+  definesIndexes(write: Request): boolean {
+    const defines = (command: Request) =>
+      isScript(command) &&
+      this.#effects.scriptOf(command)?.facts.commands.some(({ name }) =>
+          name.startsWith("ft.") && recorders.has(name)
+        ) === true;
+    return this.#table.hasModules && this.#table.find("ft._list") !== undefined &&
+      hasCommand(this.#table, write, this.#part, defines);
   }
   runOf(write: Request): ScriptRun {
     if (write.command !== this.#table.transaction) return this.#runOfCommand(write, write);

@@ -67,6 +67,17 @@ export function indexOf(store: Pick<Store, "valuesOf">, name: string): string {
 export function commandsOf(store: Pick<Store, "valuesOf">, index: string): readonly Words[] {
   return JSON.parse(store.valuesOf(INDEX).get(index) ?? "[]");
 }
+/** The commands that give a server with the documents all of these definitions. */
+export function creationsOf(store: Pick<Store, "valuesOf">): string[][] {
+  const defined = (kind: string) => [...store.valuesOf(kind)].filter(([, value]) => value !== null).sort();
+  const indexes = defined(INDEX).map(([name]) => commandsOf(store, name)).filter(([first]) => isCreation(first));
+  return [
+    ...indexes.flat().map((words) => [...withInitialScan(words)]),
+    ...defined(ALIAS).map(([name, index]) => ["FT.ALIASUPDATE", name, index!]),
+    ...defined(DICTIONARY).map(([name, words]) => ["FT.DICTADD", name, ...JSON.parse(words!)])
+      .filter(({ length }) => length > 2),
+  ];
+}
 export function isCreation(words: Words | undefined): boolean {
   return /^ft\._?create/i.test(words?.[0] ?? "");
 }
