@@ -107,8 +107,10 @@ export class BlockedClient implements Pick<Replica, "block">, BlockedRequest, Re
     if (!this.#wasTried) return this.#sendToNewPrimary();
     const timeoutMs = codec.timeoutMsOf(request)!;
     const leftMs = timeoutMs === 0 ? Infinity : this.#since + timeoutMs - clock.now();
-    if (leftMs <= 0) return this.#answerUnblocked(Unblock.Timeout);
-    if (leftMs < Infinity) this.#cancelTimeout ??= clock.after(leftMs, () => this.unblock(Unblock.Timeout));
+    // If it has expired during the move, it begins again, too: the former primary may have been outdated.
+    if (leftMs > 0 && leftMs < Infinity) {
+      this.#cancelTimeout ??= clock.after(leftMs, () => this.unblock(Unblock.Timeout));
+    }
     return this.#sendToNewPrimary();
   }
   /** Sends the request to the new primary, or waits until there is one. */

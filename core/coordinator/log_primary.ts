@@ -57,10 +57,11 @@ class Blocked implements BlockedRequest, ReplySink {
   #reason: Unblock | undefined;
   #cancelTimeout: (() => void) | undefined;
   /**
-   * True once the command's own timeout has expired. If no primary has tried it yet, it is still tried once without
-   * blocking.
+   * True once the command's own timeout has expired. Unless the current primary has found its keys empty, it is still
+   * tried once without blocking.
    */
   #isLate = false;
+  #wasEmpty = false;
 
   constructor(primary: LogPrimary, request: Request, sink: ReplySink, target: number) {
     this.#primary = primary;
@@ -87,8 +88,16 @@ class Blocked implements BlockedRequest, ReplySink {
     const awaited = keysOf(request, (keys) => protocol.blocking!.findAwaitedKeys(request, keys));
     const kind = canWait ? CommandKind.Block : CommandKind.Write;
     const command = { ...commandOf(request), kind, awaited };
-    const sink = Object.assign(new LogReply(protocol, this, 0), { waits: () => void (this.hasWaited = true) });
-    this.#id = router.submit(log, command, level, sink);
+    const sink = new LogReply(protocol, this, 0);
+    this.#id = router.submit(log, command, level, {
+      waits: () => void (this.hasWaited = true),
+      replied: (reply, entry) => {
+        // A primary logs a cancellation unless it is sure that the request was waiting there.
+        this.#wasEmpty = this.hasWaited && entry === undefined;
+        sink.replied(reply);
+      },
+      failed: (failure) => sink.failed(failure),
+    });
   }
   /** Resolves a stream reader's `$` to the current last ID, so that a later retry waits for the same entries. */
   #findStart(request: Request): void {
@@ -118,7 +127,7 @@ class Blocked implements BlockedRequest, ReplySink {
   onReply(_: number, reply: Reply): boolean {
     const { protocol, logger } = this.#primary.parts;
     if (reply.start === reply.end) {
-      if (!this.#isLate || this.hasWaited) return this.#answerUnblocked();
+      if (!this.#isLate || this.#wasEmpty) return this.#answerUnblocked();
       this.#submit(protocol.blocking!.commandOf(this.copy), false);
       return true;
     }

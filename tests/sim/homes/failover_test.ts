@@ -1,5 +1,5 @@
 /** The hard cases of rules with successors, and of a home that a forced move has replaced. */
-import { assert, assertEquals, assertLess, assertMatch } from "@std/assert";
+import { assert, assertEquals, assertLess, assertMatch, assertNotEquals } from "@std/assert";
 import { definitionOf } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { paste } from "./operator.ts";
@@ -252,4 +252,11 @@ testInRegions("a pop that times out during a failover is tried at the new home",
   world.cut();
   await untilHealed(world);
   assertEquals(await call(eu, "LLEN jobs"), "0");
+});
+
+testInRegions("a home that may have been replaced doesn't say that a queue is empty", SMALL, async (world) => {
+  const [eu] = await begin(world);
+  assertEquals(await call(eu, "BLPOP jobs 0.05"), "null");
+  world.cut("eu");
+  assertNotEquals(await call(eu, "BLPOP jobs 0.05"), "null");
 });
