@@ -1,6 +1,7 @@
 /**
  * Clients write at random while nodes and the backup agent are killed, and the cluster grows. Now and then they rest,
- * and the test reads the whole state. Redis must have the same state after it has loaded the restored moment.
+ * and the test reads the whole state. Redis must have the same state after it has loaded the restored moment, and so must
+ * the servers of each rack, which expire and evict keys by themselves.
  */
 import { assert, assertEquals } from "@std/assert";
 import { Backups } from "../../conf/tools/torture/backups.ts";
@@ -31,17 +32,20 @@ const DOWN_MS = 1500;
 const REST_MS = 400;
 /** The generators' long lives are at least twice as long. */
 const HORIZON_MS = 600_000;
+/** Only a test that fails waits this long. */
+const SETTLE_MS = 20_000;
 
 const library = (name: string, version: number) =>
   `#!lua name=${name}\nredis.register_function('${name}', function() return ${version} end)`;
 
-type Event = Fault | "kill the agent" | "pause the servers" | readonly Args[];
+type Event = Fault | "kill the agent" | "pause the servers" | "fill a server" | readonly Args[];
 
 /** What happens while the clients write, by the number of the next moment. */
 const events: Readonly<Record<number, Event>> = {
   1: [["FUNCTION", "LOAD", library("first", 1)], ["FUNCTION", "LOAD", library("second", 1)]],
   2: "pause the servers",
   3: { kind: "kill", nodes: [0], deletesData: false },
+  4: "fill a server",
   5: "kill the agent",
   6: [["SWAPDB", 0, 1]],
   7: { kind: "kill", nodes: [1], deletesData: true },
@@ -51,6 +55,7 @@ const events: Readonly<Record<number, Event>> = {
   12: { kind: "kill", nodes: [2], deletesData: false },
   13: [["SELECT", 2], ["FLUSHDB"]],
   14: { kind: "join", nodes: [4] },
+  15: "fill a server",
   16: "kill the agent",
   17: { kind: "kill", nodes: [3], deletesData: false },
 };
@@ -63,11 +68,51 @@ async function cause(event: Event, cluster: Cluster, backups: Backups): Promise<
       using client = server && await RespClient.connect(server.port);
       await client?.call("CLIENT", "PAUSE", 400);
     }
-  } else if ("kind" in event) await injectFault(event, { cluster, hold: () => sleep(DOWN_MS), report() {} });
+  } else if (event === "fill a server") await evictFor(DOWN_MS, members.at(-2)!.server);
+  else if ("kind" in event) await injectFault(event, { cluster, hold: () => sleep(DOWN_MS), report() {} });
   else {
     using client = await RespClient.connect(members[0]!.ports.clients);
     await fill(client, event);
   }
+}
+
+/** Leaves the server without room for more keys. */
+async function evictFor(ms: number, server: { readonly port: number } | undefined): Promise<void> {
+  if (server === undefined) return;
+  using client = await RespClient.connect(server.port);
+  const numberOf = async (name: string) =>
+    Number(new RegExp(`${name}:(\\d+)`).exec((await client.call("INFO")).text)![1]);
+  const [before, used] = [
+    await numberOf("evicted_keys"),
+    await numberOf("used_memory") - await numberOf("mem_not_counted_for_evict"),
+  ];
+  await fill(client, [["CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", used]]);
+  await until("the server evicts keys", async () => await numberOf("evicted_keys") > before);
+  await sleep(ms);
+  await fill(client, [["CONFIG", "SET", "maxmemory", 0, "maxmemory-policy", "noeviction"]]);
+}
+
+/** Reads the servers directly. A follower needs a moment to fetch the keys that it has expired too early. */
+async function compareRacks(cluster: Cluster, horizon: number): Promise<string[]> {
+  const read = async (port: number) => {
+    using client = await RespClient.connect(port);
+    return await readState(client, horizon);
+  };
+  let differences: string[] = [];
+  await until("each rack has the cluster's state", async () => {
+    const members = [...cluster.members].filter(({ server }) => server !== undefined);
+    const expected = members.length === 0 ? new Map() : await read(members[0]!.ports.clients);
+    const racks = (await Promise.all(members.map(({ admin }) => admin.getText("/"))))
+      .map((stats) => JSON.parse(stats).rack as string);
+    differences = [];
+    for (const [rack, nodes] of Map.groupBy(members, (_, i) => racks[i])) {
+      const states = await Promise.all(nodes.map(({ server }) => read(server!.port)));
+      const found = new Map(states.flatMap((state) => [...state]));
+      differences.push(...findDifferences(expected, found).map((text) => `${rack}: ${text}`));
+    }
+    return differences.length === 0;
+  }, SETTLE_MS).catch((error) => assert(differences.length > 0, error));
+  return differences;
 }
 
 /** Any reply is fine, and so is a lost connection: the cluster itself tells what has become of the writes. */
@@ -129,6 +174,7 @@ async function assertExact(redisServer: string | undefined): Promise<void> {
     });
     using client = await connect();
     moments.set(stored, await readState(client, horizon));
+    problems.push(...(await compareRacks(cluster, horizon)).map((text) => `moment ${round}, ${text}`));
   }
 
   const archive = await backups.finish();
