@@ -249,6 +249,15 @@ testWith([LOOPBACK_ADDRESSES, ...redis], "a replicated script can't use the rese
       const reply = await client.call("EVAL", "return redis.pcall(unpack(ARGV))", 1, "k", ...line.split(" "));
       assertEquals(reply.text, "ERR DB index is out of range", line);
     }
+    for (const call of ["'SELECT', 15", "'SELECT', ARGV[1]", "'COPY', KEYS[1], 'l', 'DB', 15", "'SWAPDB', 15, 0"]) {
+      const reply = await client.call("EVAL", `local _ = _G return redis.call(${call})`, 1, "k", 15);
+      assertMatch(reply.text, /may name a database only by a constant/, call);
+    }
+    assertEquals((await client.call("EVAL", "local _ = _G return redis.call('SELECT', 14)", 0)).text, "OK");
+    const loop = "function(_, args) for _, n in ipairs(args) do redis.call('SELECT', n) end return 1 end";
+    await client.call("FUNCTION", "LOAD", `#!lua name=visits\nredis.register_function('visit', ${loop})`);
+    assertEquals(show(await client.call("FCALL", "visit", 0, 1, 14)), "1");
+    assertMatch((await client.call("FCALL", "visit", 0, 1, 15)).text, /DB index is out of range/);
     const script = "redis.pcall('SELECT', 15) return redis.call('COPY', KEYS[1], '15', 'DB', 14)";
     assertEquals(show(await client.call("EVAL", script, 1, "k")), "1");
     assertEquals(await replies(client, "KEYS *", "SELECT 14", "GET 15"), ['*[$"k"]', "+OK", '$"v"']);

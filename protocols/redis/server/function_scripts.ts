@@ -17,10 +17,11 @@ const NO_HASH = "0".repeat(40);
 
 /**
  * A library with loops stays as it is, because FUNCTION KILL and FUNCTION STATS wouldn't find its script. But the whole
- * values of merged keys would erase the changes of other datacenters.
+ * values of merged keys would erase the changes of other datacenters, and only a script can be kept within `databases`.
  */
-export function canRunAsScript({ facts }: Script, usesMergedKey: boolean): boolean {
-  return facts.isStateless && facts.keys !== "hidden" && (usesMergedKey || !facts.hasLoops);
+export function canRunAsScript({ facts }: Script, usesMergedKey: boolean, databases: number): boolean {
+  const mustRecord = usesMergedKey || facts.lastDatabase >= databases;
+  return facts.isStateless && facts.keys !== "hidden" && (mustRecord || !facts.hasLoops);
 }
 
 /** Returns a script for each function of the library, by name; none unless the reply to `librariesQuery` lists it. */

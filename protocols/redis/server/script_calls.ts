@@ -70,6 +70,9 @@ const NEEDS_ENGINE = "TRYAGAIN The script of a restricted user was sent for the 
 const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const INDEXES = "ERR Dynomite: A script can't change search indexes, because a resync would undo that. " +
   "Send such commands by themselves, or in a transaction";
+const ANY_DATABASE =
+  "ERR Dynomite: The commands of this script can't be checked, so it may name a database only by a " +
+  "constant that clients can select";
 const WHOLE_VALUES = `ERR Dynomite: ${wholeValueRefusal("The commands of this script can't be recorded, so it")}`;
 
 /** Runs a write with a script. Returns false if the script can't change data, and should run as an ordinary write. */
@@ -204,6 +207,7 @@ function runWatched(replica: ScriptReplica, write: Request, task: ExecuteTask, d
   };
   const watch = async () => {
     if (scripts.mayOverwriteMerged(write)) return await refuse(WHOLE_VALUES);
+    if (scripts.mayLeaveDatabases(write)) return await refuse(ANY_DATABASE);
     const watching = await link.ask(scripts.watchCommand);
     if (replica.refuses(watching)) throw new Error("the server is unavailable");
     if (watching.kind === ReplyKind.Error) return await refuse(refusalOf("CLIENT TRACKING", reasonOf(watching)));

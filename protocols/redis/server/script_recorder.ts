@@ -242,7 +242,9 @@ export class RedisScriptRecorder {
     if (script?.facts.isSimple && !script.facts.writes) return ScriptRun.Plain;
     if (script === undefined || script.facts.keys === "hidden") return ScriptRun.Watched;
     const isFunction = command.command.name === "fcall";
-    return isFunction && !canRunAsScript(script, this.#usesMergedKey(write)) ? ScriptRun.Watched : ScriptRun.Recorded;
+    return isFunction && !canRunAsScript(script, this.#usesMergedKey(write), this.#databases)
+      ? ScriptRun.Watched
+      : ScriptRun.Recorded;
   }
   #usesMergedKey(write: Request): boolean {
     return this.#effects.merged?.usesMergedKey(write) === true;
@@ -252,6 +254,12 @@ export class RedisScriptRecorder {
     const onlyReads = isScript(write) && this.#effects.scriptOf(write)?.facts.writes === false;
     // A part of a cross-shard transaction can't be refused by itself.
     return !onlyReads && write.database !== LOCKS_DATABASE && this.#usesMergedKey(write);
+  }
+  /** For a write that has to be watched: true if one of its scripts may name the reserved database. */
+  mayLeaveDatabases(write: Request): boolean {
+    const mayLeave = (command: Request) =>
+      isScript(command) && (this.#effects.scriptOf(command)?.facts.lastDatabase ?? 0) >= this.#databases;
+    return hasCommand(this.#table, write, this.#part, mayLeave);
   }
   /** Returns the write's script. For FCALL, that is the script that substitutes for the function. */
   #scriptOf(write: Request): Script | undefined {
@@ -265,7 +273,7 @@ export class RedisScriptRecorder {
     const isUnchecked = (command: Request) => {
       library = command.command.name === "fcall" ? this.#effects.scriptOf(command) : undefined;
       return library !== undefined && !this.#functions.has(library) &&
-        canRunAsScript(library, this.#effects.merged !== undefined);
+        canRunAsScript(library, this.#effects.merged !== undefined, this.#databases);
     };
     return hasCommand(this.#table, write, this.#part, isUnchecked) ? library : undefined;
   }

@@ -27,6 +27,8 @@ export interface ScriptFacts {
   readonly writes: boolean;
   /** True if the script may change keys in other databases. */
   readonly selects: boolean;
+  /** The highest database that `commands` name; Infinity if the script computes one. */
+  readonly lastDatabase: number;
   /** True if a string in the script mentions PUBLISH or SPUBLISH. */
   readonly publishes: boolean;
   /** False if the text shows that nothing uses the reply to PUBLISH or SPUBLISH. */
@@ -55,6 +57,7 @@ export const UNKNOWN_FACTS: ScriptFacts = {
   hasLoops: true,
   writes: true,
   selects: true,
+  lastDatabase: 0,
   publishes: true,
   countsReceivers: true,
   setsProtocol: true,
@@ -98,8 +101,8 @@ export function factsOf(text: Uint8Array, table: CommandTable): ScriptFacts {
     const command = commandOf(call)!;
     return command.publishesTo === undefined ? hasDeclaredKeys(call, command, tree) : !countsReceivers;
   });
-  const commands = (calls ?? tree.nodes.filter(({ type }) => type === "CallExpression"))
-    .flatMap((call) => commandOf(call) ?? []);
+  const named = (calls ?? tree.nodes.filter(({ type }) => type === "CallExpression")).filter(commandOf);
+  const commands = named.map((call) => commandOf(call)!);
   const hasLoops = tree.nodes.some(({ type }) => LOOP.test(type));
   return {
     keys: isHidden ? "hidden" : isDeclared ? "declared" : "any",
@@ -110,6 +113,7 @@ export function factsOf(text: Uint8Array, table: CommandTable): ScriptFacts {
     hasLoops,
     writes: !namesAll || commands.some(({ access }) => access !== Access.Read),
     selects: !namesAll || commands.some(({ namesDatabases }) => namesDatabases),
+    lastDatabase: named.reduce((last, call, i) => Math.max(last, ...databasesIn(call, commands[i]!)), 0),
     publishes: hasString(/publish/i),
     countsReceivers,
     setsProtocol: hasString(/setresp/) || tree.nodes.some(({ name }) => name === "setresp"),
@@ -120,6 +124,13 @@ export function factsOf(text: Uint8Array, table: CommandTable): ScriptFacts {
     functions: functionsOf(tree),
     isStateless: isStateless(tree),
   };
+}
+
+function databasesIn({ arguments: args }: Node, { name, namesDatabases }: RedisCommand): number[] {
+  const words = namesDatabases ? args.map(textOf) : [];
+  const isIndex = (i: number) =>
+    name === "copy" ? i > 3 && /^db$/i.test(words[i - 1] ?? "") : i > (name === "move" ? 1 : 0);
+  return words.filter((_, i) => isIndex(i)).map((word) => word === undefined ? Infinity : Number(word) || 0);
 }
 
 function isPlain({ name, routing, isLearned, namesDatabases }: RedisCommand): boolean {
