@@ -156,7 +156,8 @@ export class CommandLine {
     const writes = this.#flags.has("T") || this.#flags.has("N") || this.#flags.has("R");
     if (writes) return metaGetWrite;
     const flags = this.#flags;
-    return flags.has("c") || flags.has("h") || flags.has("l") || flags.has("t") ? metaGetOfReplica : undefined;
+    const isOfReplica = flags.has("c") || flags.has("C") || flags.has("h") || flags.has("l") || flags.has("t");
+    return isOfReplica ? metaGetOfReplica : undefined;
   }
 
   #checkMetaSet(request: Request): MemcachedCommand | undefined {

@@ -174,7 +174,7 @@ const named: readonly MemcachedCommand[] = [
   ),
 ];
 
-/** `mg` with a flag whose value differs between replicas: the CAS value (c), access history (h, l) or TTL (t). */
+/** `mg` with a flag whose value differs between replicas: the CAS value (c, C), access history (h, l) or TTL (t). */
 export const metaGetOfReplica = row("mg", Syntax.MetaGet, Read, Owner, nondeterministic);
 /** `mg` with a flag that changes the item (T, N, R) is a write. */
 export const metaGetWrite = row("mg", Syntax.MetaGet, Write, Owner, mayReturnCas);

@@ -32,7 +32,7 @@ async function itemsIn(rack: readonly { readonly port: number }[], keys: readonl
   const requests = keys.map((key) => `mg ${btoa(key)} b f t v u\r\n`).join("");
   const replies = await Promise.all(rack.map(({ port }) => call(port, requests)));
   return keys.map((_, i) =>
-    replies.map((all) => all[i]!.replace(/^EN.*\r\n/, "").replace(/ t\d+/, " t").replace(/ [WXZ]\b/g, "")).join("")
+    replies.map((all) => all[i]!.replace(/^EN.*\r\n/, "").replace(/ t\d+/, " t").replace(/ [WZ]\b/g, "")).join("")
       .replace(/^VA \d+|(?<=\d) +(?=\r\n$)/g, "")
   );
 }
@@ -216,4 +216,15 @@ testWith(["memcached"], "the right to recache an item is taken in all servers, a
     const replies = await call(server!.port, "mg new\r\nmg permanent t\r\nmg stale\r\nmg ending R200\r\n");
     assertEquals(replies, ["HD Z\r\n", "HD t-1 Z\r\n", "HD Z X\r\n", "HD Z\r\n"]);
   }
+});
+
+testWith(["memcached"], "ms with an outdated CAS value leaves a stale item in all servers", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 1, 1]);
+  const [{ port }] = await start(stack, servers) as [TestNode];
+  const casOf = async (write: string) => /c(\d+)/.exec((await call(port, write))[0]!)![1];
+  const [old, current] = [await casOf("ms page 1 c\r\na\r\n"), await casOf("ms fresh 1 c\r\na\r\n")];
+  await call(port, `ms page 1 T100\r\nb\r\nms page 1 I C${old} F3\r\nc\r\nms fresh 1 I C${current}\r\nc\r\n`);
+  await untilEqual(servers, ["page", "fresh"], "ms I");
+  assertEquals(await itemsIn(servers[2]!, ["page", "fresh"]), [" f3 t X\r\nc\r\n", " f0 t-1\r\nc\r\n"]);
 });

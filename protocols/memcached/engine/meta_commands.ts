@@ -78,7 +78,8 @@ function metaGet(call: ItemCall): void {
   const created = items.load(key) === 0 && flags.has("N");
   if (created) items.store(key, NO_BYTES, 0, 0, flags.has("b") ? ItemMark.BinaryKey : 0);
   if (items.id === 0) return flags.reply("EN");
-  const withValue = flags.has("v");
+  // A client that names the item's CAS value has the value already.
+  const withValue = flags.has("v") && flags.number("C", -1) !== items.cas;
   out.meta(withValue ? `VA ${items.value.length}` : "HD");
   let won = created;
   flags.each((letter, index) => {
@@ -135,11 +136,14 @@ function metaSet(call: ItemCall): void {
   const flags = new Flags(call, 3, request.argCount - 1);
   let mode = storeModes[flags.mode()]!;
   if (flags.has("C") && (mode === StoreMode.Set || mode === StoreMode.Replace)) mode = StoreMode.Cas;
-  const result = storeItem(call, mode, {
+  const creates = (mode === StoreMode.Append || mode === StoreMode.Prepend) && flags.has("N") &&
+    items.load(arg(1)) === 0;
+  const value = arg(request.argCount - 1);
+  const result = storeItem(call, creates ? StoreMode.Add : mode, {
     key: arg(1),
-    value: arg(request.argCount - 1),
+    value,
     flags: flags.number("F", 0),
-    expiresAt: items.expiryOf(flags.number("T", 0)),
+    expiresAt: items.expiryOf(flags.number(creates ? "N" : "T", 0)),
     cas: flags.number("C", 0),
     binaryKey: flags.has("b"),
     allowStale: flags.has("I"),
@@ -148,6 +152,7 @@ function metaSet(call: ItemCall): void {
   out.meta(resultCodes[result]);
   flags.each((letter, index) => {
     if (letter === "c") out.flag("c", result === StoreResult.Stored ? items.cas : 0);
+    else if (letter === "s") out.flag("s", (result === StoreResult.Stored ? items.value : value).length);
     else flags.echo(letter, index, flags.has("b"));
   });
   out.metaEnd();
@@ -159,11 +164,13 @@ function metaDelete(call: ItemCall): void {
   const id = items.load(arg(1));
   if (id === 0) return flags.reply("NF");
   if (flags.has("C") && flags.number("C", 0) !== items.cas) return flags.reply("EX");
-  const marks = flags.has("I") ? items.marks & ~ItemMark.Won | ItemMark.Stale : items.marks;
-  if (flags.has("I") && flags.has("T")) items.expireAt(items.expiryOf(flags.number("T", 0)));
-  if (flags.has("x")) items.store(arg(1), NO_BYTES, 0, items.expiresAt, marks);
-  else if (flags.has("I")) items.mark(marks, true);
-  else items.remove(id);
+  const marks = items.marks & ItemMark.BinaryKey | (flags.has("I") ? ItemMark.Stale : 0);
+  const expiresAt = items.expiryOf(flags.number("T", 0));
+  if (flags.has("x")) items.store(arg(1), NO_BYTES, flags.number("F", 0), expiresAt, marks);
+  else if (flags.has("I")) {
+    if (flags.has("T")) items.expireAt(expiresAt);
+    items.mark(marks, true);
+  } else items.remove(id);
   flags.reply("HD");
 }
 

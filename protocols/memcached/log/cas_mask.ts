@@ -51,6 +51,11 @@ export class CasMask {
     return new Reply().set(out.bytes, 0, out.length, kind);
   }
 
+  /** True if a client's CAS value stands for this one of the server. */
+  matches(given: bigint, own: bigint): boolean {
+    return (given ^ this.#mask) === own;
+  }
+
   /** Masks or unmasks a CAS value. 0 means no value, and is left unchanged. */
   #apply(text: string): string {
     const cas = BigInt(text);

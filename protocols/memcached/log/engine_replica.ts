@@ -25,7 +25,7 @@ import { EngineReplica, mayBeTorn } from "../../../core/storage/embedded/replica
 import { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
 import { rewriteCommand } from "../commands.ts";
 import { keyAt } from "../inspection.ts";
-import { isError } from "../reply_parser.ts";
+import { isError, startsWith } from "../reply_parser.ts";
 import { existsCommand, existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
 import {
@@ -159,7 +159,10 @@ class ItemReplica extends EngineReplica {
     const isRefused = (bytes >= this.followerRoom || engine.lacksRoom(bytes)) && executor.refuse(write);
     const reply = isRefused ? this.#refuse(executor.refusalText(engine.file?.condition.problem)) : this.#run(write);
     // Whether the item has become stale depends on its CAS value, and a failure may have removed it.
-    if (write.command.name === "ms" && (reply.kind === ReplyKind.Error || hasFlag(write, "I"))) this.#addCopy(write);
+    const isUnclear = write.command.name === "ms" && (reply.kind === ReplyKind.Error || hasFlag(write, "I"));
+    // The previous release gives `md x` another meaning.
+    const isEmptied = write.command.name === "md" && hasFlag(write, "x") && startsWith(reply.bytes, 0, reply.end, "HD");
+    if (isUnclear || isEmptied) this.#addCopy(write);
     else {
       const outcome = { reply, existed, cas: items.cas, evictsSilently: false, logsCondition, mayLack, before };
       for (const effect of effectsOf(write, outcome)) this.#effects.add(effect);

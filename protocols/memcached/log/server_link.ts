@@ -9,7 +9,7 @@ import {
   type UpstreamObserver,
   type UpstreamParts,
 } from "../../../core/net/upstream_options.ts";
-import { type Reply, ReplyKind } from "../../../core/pipeline/reply.ts";
+import type { Reply } from "../../../core/pipeline/reply.ts";
 import { Request } from "../../../core/pipeline/request.ts";
 import { ServerClock } from "../../../core/storage/server_clock.ts";
 import type { ServerHost } from "../../../core/storage/tcp_datastore.ts";
@@ -155,12 +155,22 @@ export class ServerLink {
 
   /** Checks whether a key exists. `done` receives undefined if the connection has ended. */
   exists(key: string, done: (exists: boolean | undefined) => void): void {
+    this.#describe(key, (line) => done(line === undefined ? undefined : /^(ME|HD)/.test(line)));
+  }
+  /** `found` is called with the server's CAS value if the item exists. */
+  readCas(key: string, found: (cas: bigint) => void): void {
+    this.#describe(key, (line = "") => {
+      const cas = /^(?:HD c|ME .* cas=)(\d+)/s.exec(line)?.[1];
+      if (cas !== undefined) found(BigInt(cas));
+    });
+  }
+  #describe(key: string, done: (line: string | undefined) => void): void {
     // Prefer `me`, because `mg` would win the right to recache a stale item. But `me` can echo a line break in a key
     // unescaped. Since 1.6.40, it ignores its flag b unless another word follows, so it gets the flag twice.
     const request = /[\r\n]/.test(key)
-      ? metaRequest("mg", key, ["u"])
+      ? metaRequest("mg", key, ["c", "u"])
       : metaRequest("me", key, needsBase64(key) ? ["b"] : []);
-    this.send(request, (reply) => done(reply && reply.kind !== ReplyKind.Error && !lineOf(reply).startsWith("EN")));
+    this.send(request, (reply) => done(reply && lineOf(reply)));
   }
   /** `found` is called if the item exists. Its value is borrowed. */
   readItem(key: string, found: (item: Item) => void): void {

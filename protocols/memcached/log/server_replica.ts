@@ -39,6 +39,7 @@ import {
   hasWon,
   mayCreate,
   mayHaveCondition,
+  staleUnless,
 } from "./write_effects.ts";
 
 /** Maximum keys per resync batch. Item sizes aren't known in advance, and can reach a megabyte. */
@@ -122,12 +123,15 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     if (logsCondition && comparesCas(write)) {
       link.readItem(decodeLatin1(write.arg(1)), (item) => before = item.value.slice());
     }
+    let isStale = false;
+    const given = write && staleUnless(write);
+    if (given !== undefined) link.readCas(decodeLatin1(write!.arg(1)), (cas) => isStale = !mask.matches(given, cas));
     link.send(mask.toServer(request) ?? request, (reply) => {
       if (reply === undefined) return task.failed();
       let effects = NO_EFFECTS;
       try {
         if (write !== undefined) {
-          const outcome = { reply, existed, cas: 0, evictsSilently: true, logsCondition, before };
+          const outcome = { reply, existed, isStale, cas: 0, evictsSilently: true, logsCondition, before };
           effects = EffectList.of(effectsOf(write, outcome));
         } else if (readKey !== undefined && hasWon(reply)) effects = EffectList.of([claimOf(readKey)]);
         reply = mask.toClient(name, reply);

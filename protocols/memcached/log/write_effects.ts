@@ -5,6 +5,7 @@
  *     write                      reply        effect
  *     add, replace, cas          STORED       set
  *     ms k 5 C17 ME c            HD           ms k 5
+ *     ms k 5 I C17, outdated     HD           ms k 5 I C1
  *     incr, decr, append, touch  success      the same
  *     gat 60 a b                              touch a 60, touch b 60
  *     ma k N0 J5, mg k N30       created      ms
@@ -35,6 +36,8 @@ export interface Outcome {
   readonly existed: boolean;
   /** The item's CAS value after the write; 0 if each replica has its own. */
   readonly cas: number;
+  /** True if the CAS value of `staleUnless` was outdated. */
+  readonly isStale?: boolean;
   /** The datastore evicts keys without notice. */
   readonly evictsSilently: boolean;
   /** True if the write is logged with its condition. */
@@ -78,7 +81,14 @@ export function mayCreate(write: Request): boolean {
 }
 
 export function comparesCas(write: Request): boolean {
-  return write.command.name === "cas" || hasFlag(write, "C");
+  return write.command.name === "cas" || (write.command.name !== "mg" && hasFlag(write, "C"));
+}
+/** The CAS value of an `ms` that stores its item as stale if that value is outdated. */
+export function staleUnless(write: Request): bigint | undefined {
+  const flags = write.command.name === "ms" ? wordsOf(write).slice(3) : [];
+  const cas = flags.find((flag) => flag[0] === "C");
+  const replaces = !flags.some((flag) => /^M[EAP]/.test(flag));
+  return cas !== undefined && replaces && flags.some((flag) => flag[0] === "I") ? BigInt(cas.slice(1)) : undefined;
 }
 /** False for the most common writes, which need no further look. */
 export function mayHaveCondition({ command: { name } }: Request): boolean {
@@ -126,6 +136,11 @@ function changesOf(write: Request, outcome: Outcome): Effect[] {
   if (name === "delete" || (name === "md" && isMiss && !comparesCas(write))) return [deletionOf(key)];
   if (isMiss) return evictsSilently ? [deletionOf(key, EffectKind.Exact)] : [];
   if (isOneOf(REFUSALS)) return [];
+  if (outcome.isStale) {
+    // No item has an older CAS value than 1. It keeps its expiry time.
+    const kept = flags.filter((flag) => "bF".includes(flag[0]!));
+    return [effectOf(EffectKind.Other, key, 0, ...partsOf([...words.slice(0, 3), ...kept, "I", "C1"], dataOf(write)))];
+  }
   const repeated = repeat(write, words, flags, mode, outcome.existed);
   if (repeated === undefined) return [];
   const [kind, parts] = repeated;
@@ -216,7 +231,7 @@ function repeat(
     case "mg":
       return only("T").length === 0 ? undefined : [EffectKind.Expiry, partsOf([name, key, "u", ...only("bT")])];
     case "md":
-      return [only("Ix").length > 0 ? EffectKind.Other : EffectKind.Overwrite, partsOf([name, key, ...only("bIxT")])];
+      return [only("Ix").length > 0 ? EffectKind.Other : EffectKind.Overwrite, partsOf([name, key, ...only("bIxTF")])];
     case "ma": {
       const commutes = "I+".includes(mode) && only("T").length === 0;
       return [commutes ? EffectKind.Commutative : EffectKind.Other, partsOf([name, key, ...only("bDMT")])];

@@ -201,3 +201,13 @@ Deno.test("MemcachedExecutor evicts items at the memory limit, or refuses new on
   for (let i = 1; i < 50; i++) assertEquals(set(`new:${i}`), "STORED\r\n");
   assertEquals(engine.keyCount, 150 - engine.eviction.evicted);
 });
+
+Deno.test("MemcachedExecutor has the meta flags of Memcached 1.6.47", () => {
+  using subject = setUp();
+  const { run } = subject;
+  assertEquals(run("ms a 2 MP N100 F5 s\r\nab\r\nms a 2 MA N7 s\r\ncd\r\n"), "HD s2\r\nHD s4\r\n");
+  const [, cas] = /^VA 4 f5 t100 c(\d+)\r\nabcd\r\n$/.exec(run("mg a v f t c\r\n"))!;
+  assertEquals(run(`mg a v C${cas}\r\nmg a v C${cas}1\r\n`), "HD\r\nVA 4\r\nabcd\r\n");
+  assertEquals(run("md a x\r\nmg a s f t\r\n"), "HD\r\nHD s0 f0 t-1\r\n");
+  assertEquals(run("md a x I F9 T30\r\nmg a f t\r\n"), "HD\r\nHD f9 t30 X W\r\n");
+});
