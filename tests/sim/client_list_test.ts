@@ -56,3 +56,31 @@ Deno.test("CLIENT INFO counts the watched keys, and CLIENT KILL refuses an age t
   }
   assertMatch(await cluster.call(0, "CLIENT", "KILL", "MAXAGE", "1".repeat(20)), /not an integer or out of range/);
 });
+
+Deno.test("no write at any node takes effect after the reply to CLIENT PAUSE", async () => {
+  await using cluster = await SimCluster.start([...racks(3), ...racks(1, 1, "dc2")], { delayMs: 10 });
+  await cluster.ready();
+  const writers = await Array.fromAsync(cluster.nodes.keys(), (node) => cluster.connect(node));
+  const operators = [await cluster.connect(0), await cluster.connect(3)];
+  const answered = () => writers.reduce((sum, { arrived }) => sum + arrived.length, 0);
+  let sent = 0;
+  for (let step = 0; operators.some(({ arrived }) => arrived.length === 0); step++, sent += writers.length) {
+    for (const writer of writers) writer.send([["INCR", "n"]]);
+    for (const operator of step === 20 ? operators : []) operator.send([["CLIENT", "PAUSE", 60_000, "WRITE"]]);
+    await cluster.clock.run(3);
+  }
+  assertEquals(operators.map(({ arrived }) => show(arrived[0]!)), ["OK", "OK"]);
+  const paused = answered();
+  await cluster.clock.run(2000);
+  assertEquals([await cluster.call(2, "GET", "n"), answered()], [`${paused}`, paused]);
+  assertEquals(await cluster.call(1, "CLIENT", "UNPAUSE"), "OK");
+  await cluster.clock.until(() => answered() === sent);
+
+  const queued = await (await cluster.connect(0)).pipeline([["MULTI"], ["CLIENT", "PAUSE", 10], ["EXEC"]]);
+  assertMatch(queued.map(show).join(), /not allowed inside a transaction, because it concerns all nodes/);
+  await cluster.crash(2);
+  assertMatch(
+    await cluster.call(0, "CLIENT", "PAUSE", 10),
+    /^-ERR Dynomite: No confirmation from \S+, so writes may go on/,
+  );
+});

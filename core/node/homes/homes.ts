@@ -24,12 +24,12 @@ import { HomeChecks } from "../../replication/control/home_checks.ts";
 import type { Replication } from "../../replication/replication.ts";
 import type { EventRecorder } from "../../reports/insight.ts";
 import type { SlowLog } from "../../stats/slow_log.ts";
-import { type Clock, sleep } from "../../system/clock.ts";
+import type { Clock } from "../../system/clock.ts";
+import { awaitAnswers } from "../running_requests.ts";
 import type { Logger } from "../../system/logger.ts";
 
 /** The longest wait for the requests that are in flight when a move begins. Later ones are refused by their primary. */
 export const DRAIN_MS = 2_500;
-const DRAIN_CHECK_MS = 2;
 /** Late writes are reported once none has come for this long. */
 const LATE_MS = 1_000;
 
@@ -167,12 +167,7 @@ export class Homes {
     const { clock, clients } = this.#node;
     this.#announced.set(name, Math.max(at, this.#announced.get(name) ?? 0));
     this.#route();
-    let busy = clients.list().filter(({ replies }) => !replies.isBlocked)
-      .map(({ replies }) => ({ replies, isDone: replies.order.markAll() }));
-    for (const deadline = clock.now() + DRAIN_MS; clock.now() < deadline; await sleep(DRAIN_CHECK_MS, clock)) {
-      busy = busy.filter(({ replies, isDone }) => !isDone() && !replies.closed);
-      if (busy.length === 0) return;
-    }
+    await awaitAnswers(clients.list(), clock, DRAIN_MS);
   }
 
   /** To be called a few times per second. */

@@ -25,6 +25,7 @@ import { deny } from "./denials.ts";
 import { docsHandlers } from "./docs.ts";
 import { hotKeysHandlers } from "./hot_keys.ts";
 import { pubsubHandlers, subscriberCommands } from "./pubsub.ts";
+import { pauseCommands } from "./pause.ts";
 import { receiveRedirected, REDIRECTED } from "./redirects.ts";
 import { endsDebugger, missingDatabase, modeOf, refuseMode, scriptDebugger } from "./refused_modes.ts";
 import { sentinelHandlers } from "./sentinel.ts";
@@ -155,6 +156,8 @@ function refuse(request: Request, client: ClientView, node: NodeView, table: Com
   } else if (inTransaction && flags.includes("no_multi")) out.error("ERR Command not allowed inside a transaction");
   else if (inTransaction && node.workers !== undefined && needsAllWorkers(command.name)) {
     out.error(`ERR ${titleOf(command)}: not allowed inside a transaction, because it concerns all workers`);
+  } else if (inTransaction && pauseCommands.has(command.name) && node.ring.allOtherMachines?.().length) {
+    out.error(`ERR ${titleOf(command)}: not allowed inside a transaction, because it concerns all nodes`);
   } else if (command.routing === Routing.Refused && !(inTransaction && allowsTest(command, node))) {
     refuseCommand(request, session, out);
   } else if (command.access !== Access.None && session.refusedModes.size > 0) {

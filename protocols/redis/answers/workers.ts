@@ -23,6 +23,7 @@ import { NO_SUCH_CLIENT } from "./client_tracking.ts";
 import { askSettings, configHandlers } from "./config.ts";
 import { askInfo, info } from "./info.ts";
 import { mergeInfoTexts } from "./merged_info.ts";
+import { pauseCommands } from "./pause.ts";
 import { buildRedirected } from "./redirects.ts";
 import { askSlowLogs, slowLogHandlers } from "./slow_log.ts";
 
@@ -52,8 +53,6 @@ const merges: Readonly<Record<string, Merge>> = {
   "client|list": unlessInvalid((replies, out) => out.verbatim(replies.map(textOf).join(""))),
   "client|kill": (replies, out, args) => (args.length === 3 ? anyGood : sum)(replies, out, args),
   "client|unblock": sum,
-  "client|pause": anyGood,
-  "client|unpause": anyGood,
   "config|resetstat": anyGood,
   info: unlessInvalid((replies, out) => out.verbatim(mergeInfoTexts(replies.map(textOf)))),
 };
@@ -66,7 +65,7 @@ const datacenterCommands = new Set(["client|list", "client|kill", "client|unbloc
  */
 export function needsAllWorkers(name: string): boolean {
   return name in merges && name !== "info" && name !== "acl|log" || name === "config|set" || name === "monitor" ||
-    name in slowLogHandlers;
+    name in slowLogHandlers || pauseCommands.has(name);
 }
 
 const handlers: Readonly<Record<string, Handler>> = {
