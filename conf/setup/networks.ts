@@ -7,6 +7,7 @@ import type { Tls } from "../../core/net/tls.ts";
 import { openTls, warnOfSlowTls } from "../../core/net/tls_runtime.ts";
 import { TlsTransport } from "../../core/net/tls_transport.ts";
 import { openPeerNetwork, type PeerNetworkParts } from "./peer_network.ts";
+import type { Clock } from "../../core/system/clock.ts";
 import type { Transport } from "../../core/system/transport.ts";
 
 export interface NodeNetworks {
@@ -24,7 +25,11 @@ export interface NodeNetworks {
   use(conf: Conf): Promise<void>;
   /** Reloads the current certificate files. Logs errors instead of throwing. */
   reload(): Promise<void>;
+  /** Calls `reload` when the files have changed, until the result is called. */
+  watch(clock: Clock): () => void;
 }
+
+const WATCH_MS = 2_000;
 
 /** Throws if a file can't be read or used, or if the runtime can't check the certificates of others. */
 export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise<NodeNetworks> {
@@ -63,6 +68,10 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
     conf = next;
     logger.notice("certificates reloaded");
   };
+  const reload = () =>
+    use(conf).catch((error) =>
+      logger.error("can't use the new certificates, still using the old ones: {reason}", { reason: messageOf(error) })
+    );
   const usesTlsServer = server.kind === "tcp" && server.usesTls === true;
   const peers = await openPeerNetwork(conf, nodeTls, parts);
   const datastore = usesTlsServer ? secure("datastore", await createTls("datastoreCaFile")) : transport;
@@ -77,13 +86,19 @@ export async function openNetworks(conf: Conf, parts: PeerNetworkParts): Promise
       return users.keys().next().value?.expiresAt;
     },
     use,
-    async reload() {
-      try {
-        await use(conf);
-      } catch (error) {
-        const reason = messageOf(error);
-        logger.error("can't use the new certificates, still using the old ones: {reason}", { reason });
-      }
+    reload,
+    watch(clock) {
+      let [last, tried] = [JSON.stringify(files), JSON.stringify(files)];
+      const check = async () => {
+        const current = await readCertificateFiles(conf).then(JSON.stringify, messageOf);
+        // A tool may be between writing the certificate and its key.
+        const isStable = current === last;
+        last = current;
+        if (!isStable || current === tried) return;
+        tried = current;
+        if (current !== JSON.stringify(files)) await reload();
+      };
+      return users.size === 0 ? () => {} : clock.every(WATCH_MS, () => void check());
     },
   };
 }

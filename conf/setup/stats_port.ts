@@ -31,7 +31,11 @@ export async function openStatsPort(conf: Conf, respond: Responder, logger: Logg
   const networks = await openNetworks(withoutPeers, parts);
   const descriptors = new DescriptorReserve(transport, clock, logger);
   const admin = new AdminServer(conf.statsListen, respond, { transport: networks.stats, clock, logger, descriptors });
-  const close = () => admin.close().finally(() => descriptors.close());
+  const stopRenewing = networks.watch(clock);
+  const close = () => {
+    stopRenewing();
+    return admin.close().finally(() => descriptors.close());
+  };
   await admin.start().catch(async (error) => {
     await close();
     throw error;

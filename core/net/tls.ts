@@ -63,7 +63,8 @@ export class Tls {
   }
 
   /** Uses other files for all handshakes from now on. Throws, and keeps the old ones, if they don't match. */
-  use({ certificate, key, authorities }: TlsFiles): void {
+  use({ certificate, key: keyFile, authorities }: TlsFiles): void {
+    const key = keyFile === undefined ? undefined : privateKeyIn(keyFile);
     if (certificate !== undefined && key !== undefined) {
       const spki = { type: "spki", format: "pem" } as const;
       if (readCertificates(certificate)[0]!.publicKey.export(spki) !== createPublicKey(key).export(spki)) {
@@ -138,6 +139,12 @@ export class Tls {
     const now = Date.now();
     if (now > Date.parse(leaf.validTo)) throw new Error(`its certificate expired on ${leaf.validTo}`);
     if (now < Date.parse(leaf.validFrom)) throw new Error(`its certificate is valid only from ${leaf.validFrom}`);
+    // The runtime can't tell whether the other side has the key of such a certificate.
+    if (!socket.authorized && !hasVersionField(leaf)) {
+      throw new UntrustedCertificate(
+        `its certificate (${leaf.subject}) has version 1; sign it again with an extension, such as subjectAltName`,
+      );
+    }
     if (!socket.authorized || (this.#authorities !== undefined && !isSigned(chain, this.#authorities))) {
       throw new UntrustedCertificate(`its certificate (${leaf.subject}) isn't signed by a trusted CA`);
     }
@@ -174,6 +181,22 @@ function readCertificates(text: string): readonly X509Certificate[] {
   const found = text.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
   if (found === null) throw new Error("expected a certificate in PEM format");
   return found.map((pem) => new X509Certificate(pem));
+}
+
+/** Only version 1 has none. It would be the first element of the inner of two sequences (RFC 5280, 4.1). */
+function hasVersionField({ raw }: X509Certificate): boolean {
+  const contentOf = (start: number) => start + 2 + (raw[start + 1]! < 0x80 ? 0 : raw[start + 1]! - 0x80);
+  return raw[contentOf(contentOf(0))] === 0xa0;
+}
+
+/** The file may also have the parameters of a curve, or the certificate. */
+function privateKeyIn(text: string): string {
+  const pem = /-----BEGIN ([A-Z ]*PRIVATE KEY)-----.+?-----END \1-----/s.exec(text)?.[0];
+  if (pem === undefined) throw new Error("expected a private key in PEM format");
+  if (pem.includes("ENCRYPTED")) {
+    throw new Error("expected a private key without a passphrase; openssl pkey removes it");
+  }
+  return `${pem}\n`;
 }
 
 /** The certificate of the other side, followed by those of intermediate CAs. */

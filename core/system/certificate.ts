@@ -61,16 +61,20 @@ export async function writeCertificate(request: CertificateRequest): Promise<str
   const algorithm = issuer.key.asymmetricKeyType === "ed25519" ? "Ed25519" : { name: "ECDSA", namedCurve: "P-256" };
   const signingKey = new Uint8Array(issuer.key.export({ type: "pkcs8", format: "der" }));
   const alternativeNames = hosts.map((value) => ({ type: isIP(value) ? "ip" as const : "dns" as const, value }));
+  const spkiOf = (of: KeyObject) => new Uint8Array(createPublicKey(of).export({ type: "spki", format: "der" }));
   const certificate = await x509.X509CertificateGenerator.create({
     subject: [{ CN: [name] }],
     issuer: [{ CN: [issuer.name] }],
     notBefore: request.validFrom,
     notAfter: request.validUntil,
-    publicKey: new Uint8Array(createPublicKey(key).export({ type: "spki", format: "der" })),
+    publicKey: spkiOf(key),
     signingKey: await crypto.subtle.importKey("pkcs8", signingKey, algorithm, false, ["sign"]),
     extensions: [
       new x509.BasicConstraintsExtension(isAuthority, undefined, true),
       new x509.KeyUsagesExtension(isAuthority ? keyCertSign : digitalSignature, true),
+      // Strict clients, such as Python's, require both.
+      await x509.SubjectKeyIdentifierExtension.create(spkiOf(key), false, crypto),
+      await x509.AuthorityKeyIdentifierExtension.create(spkiOf(issuer.key), false, crypto),
       ...isAuthority ? [] : [new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth])],
       ...hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(alternativeNames)],
     ],

@@ -5,7 +5,7 @@ import { AdminClient } from "../../conf/cli/shared/admin_client.ts";
 import { basicLogin } from "../../core/admin/access.ts";
 import { decode, encode } from "../../core/lib/bytes.ts";
 import { CertificateFolder, TestAuthority } from "../support/certificates.ts";
-import { freePort } from "../support/program.ts";
+import { freePort, until } from "../support/program.ts";
 import { startOnFreePort, testWith } from "../support/real_servers.ts";
 import { RecordingLogger } from "../support/recording_logger.ts";
 import { RespClient } from "../support/resp_client.ts";
@@ -144,6 +144,18 @@ Deno.test("reloadCertificates() serves the new certificate, and keeps connection
   await node.running.reloadCertificates();
   assertStringIncludes(logger.lines.at(-1)!, "still using the old ones: the private key doesn't belong");
   assertEquals(await ask(port, "PING\r\n", { caCerts: [other.certificate] }), "+PONG\r\n");
+});
+
+Deno.test("a renewed certificate is used without a signal, also from one file with its key", async () => {
+  await using folder = new CertificateFolder();
+  const files = folder.write("node", await authority.issue());
+  await using node = await startEmbeddedNode({ ...files, listenTls: anyPort });
+  const other = await TestAuthority.create();
+  const { certificate, key } = await other.issue();
+  for (const path of [files.tlsCertFile, files.tlsKeyFile]) Deno.writeTextFileSync(path, certificate + key);
+  const isRenewed = () =>
+    ask(tlsPortOf(node), "PING\r\n", { caCerts: [other.certificate] }).then(() => true, () => false);
+  await until("the node has the new certificate", isRenewed);
 });
 
 Deno.test("with stats_tls, the stats port speaks HTTPS, also with dynomite's own commands", async () => {
