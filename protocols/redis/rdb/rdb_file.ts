@@ -5,13 +5,13 @@
  *
  * Values are those of DUMP (payload.ts), and aren't decoded here.
  */
-import { ByteWriter, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
+import { ByteWriter, concatBytes, decodeLatin1, encode } from "../../../core/lib/bytes.ts";
 import type { Input } from "../wire/input.ts";
 import { firstVersionOf } from "./conversion.ts";
 import { BadPayload, PayloadReader, Truncated, writeLength, writeString, writeTime } from "./encoding.ts";
 import { FUNCTION } from "./libraries.ts";
 import { FOOTER_BYTES, isKnownVersion, VALKEY_VERSION, writeFooter } from "./payload.ts";
-import { isKnownType, skipModuleFields, skipValue } from "./skip.ts";
+import { earlyHashes, isKnownType, skipModuleFields, skipValue } from "./skip.ts";
 
 export const HEADER_BYTES = 9;
 /** The first version with a checksum. */
@@ -33,6 +33,8 @@ export const Opcode = {
 } as const;
 /** Maximum size of a record. No datastore accepts a larger value, so a larger length is probably corrupt. */
 const RECORD_BYTES_MAX = 1024 * 1024 * 1024;
+/** With this base, the relative times of a hash's fields are Unix times. */
+const FIRST_MILLISECOND = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
 const MODULE_NAME_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 /** A key with its encoded value. */
@@ -96,13 +98,16 @@ export class RdbParser {
    */
   next(reader: PayloadReader): Entry | undefined {
     const type = reader.byte();
-    if (!isKnownType(type, this.#isOfValkey)) return void this.#readOther(reader, type);
+    const early = this.#isOfValkey ? undefined : earlyHashes[type];
+    if (early === undefined && !isKnownType(type, this.#isOfValkey)) return void this.#readOther(reader, type);
     const key = reader.string();
     const start = reader.offset;
-    skipValue(reader, type);
-    const expiresAt = this.#expiresAt;
+    if (early === undefined) skipValue(reader, type);
+    else early.skip(reader);
+    const [database, expiresAt, body] = [this.#database, this.#expiresAt, reader.bytes.subarray(start, reader.offset)];
     this.#expiresAt = 0;
-    return { database: this.#database, key, type, body: reader.bytes.subarray(start, reader.offset), expiresAt };
+    if (early === undefined) return { database, key, type, body, expiresAt };
+    return { database, key, type: early.type, body: concatBytes(FIRST_MILLISECOND, body), expiresAt };
   }
 
   /** Yields the keys of all complete records. Leaves the reader after the last complete record, even after an error. */
@@ -151,8 +156,14 @@ export class RdbParser {
         return this.#expiresAt = Math.max(1, reader.time());
       case Opcode.ExpirySeconds:
         return this.#expiresAt = Math.max(1, 1000 * reader.view(4).getUint32(0, true));
-      case Opcode.Aux:
-        return this.facts.set(decodeLatin1(reader.string()), decodeLatin1(reader.string()));
+      case Opcode.Aux: {
+        const name = decodeLatin1(reader.string());
+        // Ignoring it would make the member permanent.
+        if (name === "keydb-subexpire-key") {
+          throw new BadPayload("a member with an expiry time of KeyDB's EXPIREMEMBER");
+        }
+        return this.facts.set(name, decodeLatin1(reader.string()));
+      }
       case Opcode.Library:
         return this.libraries.push(reader.string().slice());
       case Opcode.Frequency:

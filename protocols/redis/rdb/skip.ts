@@ -75,6 +75,12 @@ const layouts: Readonly<Record<number, Skip>> = {
   ),
 };
 
+/** The release candidates of Redis 7.4 wrote these types without the time on which the others are based. */
+export const earlyHashes: Readonly<Record<number, { readonly type: number; readonly skip: Skip }>> = {
+  22: { type: Type.ExpiringHash, skip: repeated(length, string, string) },
+  23: { type: Type.ExpiringHashListpack, skip: string },
+};
+
 /** Redis and Valkey have different types from `Type.ValkeyHash` on. */
 export function isKnownType(type: number, isOfValkey: boolean): boolean {
   return type in layouts && (type < Type.ValkeyHash || (type === Type.ValkeyHash) === isOfValkey);

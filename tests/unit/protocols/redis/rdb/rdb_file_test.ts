@@ -67,6 +67,14 @@ Deno.test("RdbParser finds the values of old versions, and RESTORE reads them", 
   redis.check(old.map(([, command, reply]) => [command, reply]));
 });
 
+Deno.test("RdbParser reads the hashes of Redis 7.4's release candidates, with their fields' expiry times", () => {
+  using redis = new EmbeddedRedis();
+  // A length of 64 bits: 2 ** 42 ms.
+  const [entry] = parse("\x16\x01k\x02\x81\0\0\x04\0\0\0\0\0\x01f\x01v\0\x01g\x01w", new RdbParser(12));
+  assertEquals(redis.args("RESTORE", entry!.key, "0", payloadOf(entry!)), "OK");
+  redis.check([["HMGET k f g", "[v w]"], ["HPEXPIRETIME k FIELDS 2 f g", `[${2 ** 42} -1]`]]);
+});
+
 Deno.test("RdbParser gives each key its database and expiry time, and skips other records", () => {
   const parser = new RdbParser(9);
   const entries = parse(others, parser).map(({ database, key, expiresAt }) => [database, decodeLatin1(key), expiresAt]);
@@ -77,7 +85,7 @@ Deno.test("RdbParser gives each key its database and expiry time, and skips othe
 Deno.test("RdbParser names what it can't read", () => {
   assertThrows(() => new RdbParser(15), BadPayload, "version 15");
   assertThrows(() => parse("\x63"), BadPayload, "the unknown type 99");
-  assertThrows(() => parse("\x16\x01k\0"), BadPayload, "the unknown type 22");
+  assertThrows(() => parse(`\xfa${string("keydb-subexpire-key")}\x01m`), BadPayload, "KeyDB's EXPIREMEMBER");
   assertThrows(() => parse("\x18\x01k\0", new RdbParser(80)), BadPayload, "the unknown type 24");
   assertThrows(() => parse("\xf3", new RdbParser(80)), BadPayload, "a slot that is being moved");
 });
