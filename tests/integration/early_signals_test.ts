@@ -65,8 +65,11 @@ Deno.test("a node tells systemd when it waits for its cluster, and when it accep
   // The runtime of an executable may be too old for --host.
   const flags = `--join a.example,b.example --data node.db ${SECRET}`;
   node.start(`--host a.example ${flags}`, bundleCommand);
-  await until("the node has notified", () => messages.length > 0);
-  assertMatch(messages[0]!, /^READY=1\nSTATUS=waiting to join: .*\n$/);
+  await until(
+    "the node has waited",
+    () => messages.some((text) => text.startsWith("READY=1\nSTATUS=waiting to join: ")),
+  );
+  assertMatch(messages[0]!, /^STATUS=waiting to join: .*\n$/);
   machines.get("b").start(`--host b.example ${flags}`, bundleCommand);
   await until("it accepts clients", () => messages.at(-1)!.startsWith("READY=1\nSTATUS=accepting clients on "));
   using client = await node.connect();

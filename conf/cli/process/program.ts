@@ -40,7 +40,7 @@ import type { Conf } from "../../options/schema.ts";
 import { startStaticNode } from "../../setup/static_node.ts";
 import { version } from "../../setup/node_options.ts";
 import { onSignal } from "../../setup/process/early_signals.ts";
-import { notifyStarted } from "../../setup/process/systemd.ts";
+import { notifySystemd, WAITING_MS } from "../../setup/process/systemd.ts";
 import { StartingPort } from "../../setup/stats_port.ts";
 import { WatchdogThread } from "../../setup/process/watchdog.ts";
 
@@ -196,9 +196,12 @@ async function runNode(flags: Flags, named: NamedConf): Promise<number> {
   let node: Running | undefined;
   let missedReload = false;
   const waiting = Promise.withResolvers<void>();
+  let status: string | undefined;
   const starting = new StartingPort(log, (reason) => {
     waiting.resolve();
-    void notifyStarted(`waiting to join: ${reason}`, log);
+    const giveUp = () => void (starting.isWaiting && notifySystemd(status!, true, log));
+    if (status === undefined) Deno.unrefTimer(setTimeout(giveUp, WAITING_MS));
+    void notifySystemd(status = `waiting to join: ${reason}`, false, log);
   });
   // A static node waits only with a damaged file.
   if (conf.host === undefined) starting.onWaiting(undefined);
@@ -255,7 +258,7 @@ async function runNode(flags: Flags, named: NamedConf): Promise<number> {
     await log.queue.flush();
     await printLine(Deno.stdout, printsJson ? jsonLine("notice", banner) : banner);
     if (flags.daemonChild) reportReady();
-    await notifyStarted(`accepting clients on ${node.addresses.listen}`, log);
+    await notifySystemd(`accepting clients on ${node.addresses.listen}`, true, log);
     if (missedReload) await reload().catch(() => {});
     await node.finished;
     const refusal = node.whyStopped?.();
