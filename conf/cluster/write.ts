@@ -1,5 +1,7 @@
 /** Writes the configuration files of a cluster to a folder. */
 import { randomBytes } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { createFolder, syncFolderOf } from "../../core/backup/local_files.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "../options/conf_error.ts";
 import { findOption } from "../options/schema.ts";
@@ -25,7 +27,7 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
   const nodes = request.hasTls ? planned.map(withCertificate) : planned;
   const certificates = request.hasTls ? await createCertificates(nodes) : {};
   try {
-    await Deno.mkdir(folder, { recursive: true });
+    await createFolder(folder);
     for (const name of [...nodes.map(fileNameOf), ...Object.keys(certificates)]) {
       const path = `${folder}/${name}`;
       if (exists(path)) {
@@ -33,10 +35,11 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
       }
     }
     const create = (name: string, text: string, isSecret = false) =>
-      Deno.writeTextFile(`${folder}/${name}`, text, { createNew: true, mode: isSecret ? 0o600 : 0o644 });
+      writeFile(`${folder}/${name}`, text, { flag: "wx", mode: isSecret ? 0o600 : 0o644, flush: true });
     for (const [name, text] of Object.entries(certificates)) await create(name, text, name.endsWith(".key"));
     const hasSecret = settings.some(({ key }) => findOption(key)?.[1].secret);
     for (const { name, text } of clusterFiles(nodes)) await create(name, text, hasSecret);
+    await syncFolderOf(`${folder}/`);
     return nodes.map((node) => ({ ...node, path: `${folder}/${fileNameOf(node)}` }));
   } catch (error) {
     if (error instanceof ClusterError) throw error;

@@ -1,5 +1,6 @@
 /** The folder in which an import saves its progress, so that the same command resumes it. */
 import { createHash } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { boolean, type InferOutput, nullable, number, object, record, safeParse, string } from "valibot";
 import { isSystemError, TransferError } from "../../core/backup/errors.ts";
 import { tryLock } from "../../core/system/file_lock.ts";
@@ -85,7 +86,7 @@ export class ImportState implements Disposable {
     const hidden = this.#hidesNames && { fileKeys: this.#keysBeforeFailure, failures: {} };
     const text = JSON.stringify({ ...saved, ...hidden });
     if (text === this.#written || this.#isRemoved) return;
-    Deno.writeTextFileSync(`${this.folder}/state.new`, text, { mode: 0o600 });
+    writeFileSync(`${this.folder}/state.new`, text, { mode: 0o600, flush: true });
     Deno.renameSync(`${this.folder}/state.new`, `${this.folder}/state.json`);
     this.#written = text;
   }

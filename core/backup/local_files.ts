@@ -1,4 +1,6 @@
 /** The local files of transfers. */
+import { mkdir } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
 import { tryLock } from "../system/file_lock.ts";
 import { messageOf } from "../system/logger.ts";
 import { TransferError } from "./errors.ts";
@@ -12,6 +14,13 @@ export async function syncFolderOf(path: string): Promise<void> {
   if (Deno.build.os === "windows") return;
   using folder = await Deno.open(path.replace(/[^/]*$/, "") || ".");
   await folder.sync();
+}
+
+/** Creates a folder and its parents, so that they survive a power failure. */
+export async function createFolder(path: string, mode?: number): Promise<void> {
+  const first = await mkdir(resolve(path), { recursive: true, mode });
+  if (first === undefined) return;
+  for (let folder = resolve(path); folder.length >= first.length; folder = dirname(folder)) await syncFolderOf(folder);
 }
 
 /** Lets `write` fill and fsync `PATH.partial`, and renames that file to `path`. */

@@ -173,6 +173,7 @@ Deno.test("findCredentials() takes the first source, and reports its failure ins
   const errors = {
     "together": { AWS_ACCESS_KEY_ID: "own" },
     "the profile none: expected": { AWS_PROFILE: "none" },
+    "the profile other: expected": { AWS_DEFAULT_PROFILE: "other" },
     "role_arn, which isn't supported": { AWS_PROFILE: "role" },
     "false exited with code 1": { AWS_PROFILE: "fails" },
     "echo: expected a result with AccessKeyId": { AWS_PROFILE: "text" },

@@ -34,7 +34,7 @@ export interface CredentialOptions {
 export async function findCredentials(options: CredentialOptions): Promise<CredentialSource> {
   const { variable, usesInstanceRole } = options;
   if (usesInstanceRole) return fromInstance(options);
-  const source = fromVariables(variable) ?? await fromProfile(variable("AWS_PROFILE"), variable) ??
+  const source = fromVariables(variable) ?? await fromProfile(chosenProfile(variable), variable) ??
     fromWebIdentity(options) ?? await fromProfile("default", variable) ?? fromContainer(options);
   if (source !== undefined) return source;
   throw new TransferError(
@@ -53,6 +53,9 @@ function fromVariables(variable: Variable): CredentialSource | undefined {
 }
 
 // ---- Profiles
+function chosenProfile(variable: Variable): string | undefined {
+  return variable("AWS_PROFILE") ?? variable("AWS_DEFAULT_PROFILE");
+}
 async function fromProfile(name: string | undefined, variable: Variable): Promise<CredentialSource | undefined> {
   if (name === undefined) return undefined;
   const read = async () => {
@@ -68,7 +71,7 @@ async function fromProfile(name: string | undefined, variable: Variable): Promis
   const none = `the profile ${name}: expected aws_access_key_id and aws_secret_access_key, or credential_process`;
   const first = await read();
   if (!first.has("aws_access_key_id") && !first.has("credential_process")) {
-    if (variable("AWS_PROFILE") === undefined) return undefined;
+    if (chosenProfile(variable) === undefined) return undefined;
     throw new TransferError(none);
   }
   // Other tools rewrite these files.
@@ -198,7 +201,8 @@ async function ask(name: string, url: URL, request: HttpRequest, send = exchange
   const { status, body } = await send(name, url, request);
   if (status === 200) return body;
   const { Code: [code = String(status)] = [], Message: [reason] = [] } = textsOf(body);
-  const isTemporary = isTemporaryStatus(status) || ["IDPCommunicationError", "Throttling"].includes(code);
+  const isTemporary = isTemporaryStatus(status) ||
+    ["IDPCommunicationError", "InvalidIdentityToken", "Throttling"].includes(code);
   throw new (isTemporary ? Unavailable : TransferError)(
     `${name}: ${url.host} responded with ${code}${reason ? `: ${reason}` : ""}`,
   );
