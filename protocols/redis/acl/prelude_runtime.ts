@@ -11,15 +11,15 @@
  *     REASONS      the error for each reason of a denial, in parts that its object joins
  *     SELECTORS    {commands=' get ', allows={}, keys={{needs, pattern}}, channels={pattern}, all=reads all keys}
  *
- * After `forbid_writes()`, the script can only read.
+ * After `forbid_writes()`, the script can only read. A denial ends with a mark for ACL LOG, which `pcall` removes.
  */
 
 export const PRELUDE = String.raw`
-local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(redis)
+local redis,server,forbid_writes,pcall,_G,load,loadstring,getfenv,setfenv=(function(redis)
   local find,lower,upper,format,gsub,byte=string.find,string.lower,string.upper,string.format,string.gsub,string.byte
   local type,unpack,ipairs,select,tonumber=type,unpack,ipairs,select,tonumber
   local function text(value) return type(value)=='number' and format('%.17g',value) or type(value)=='string' and value or '' end
-  local call,pcall,raise=redis.call,redis.pcall,error
+  local try,call,pcall,raise=pcall,redis.call,redis.pcall,error
   local READ,WRITE=1,2
   local selectors,isReadOnly=SELECTORS
   SPECS
@@ -114,5 +114,9 @@ local redis,server,forbid_writes,_G,load,loadstring,getfenv,setfenv=(function(re
     if describe(lower(text((...))))==nil then raise({err='ERR Invalid command passed to redis.acl_check_cmd()'}) end
     return (check(...) or readOnly)==readOnly
   end
-  return library,library,function() isReadOnly=true end
+  local function unmarked(isDone,...)
+    if isDone or type((...))~='string' then return isDone,... end
+    return isDone,(gsub((...),' {refused %d %x*}',''))
+  end
+  return library,library,function() isReadOnly=true end,function(...) return unmarked(try(...)) end
 end)(redis); `.replaceAll(/\s*\n\s*/g, " ").trimStart();

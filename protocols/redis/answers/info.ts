@@ -200,6 +200,7 @@ export function memory(
     ["used_memory_rss_human", humanBytes(rssBytes)],
     ["used_memory_peak", peakRssBytes],
     ["used_memory_peak_human", humanBytes(peakRssBytes)],
+    ["used_memory_peak_perc", `${(100 * used / Math.max(used, peakRssBytes)).toFixed(2)}%`],
     ...data === undefined ? [] : [["used_memory_dataset", data.usedBytes], ["maxmemory", data.limitBytes], [
       "maxmemory_human",
       humanBytes(data.limitBytes),
