@@ -268,6 +268,10 @@ dyn_o_mite:
   # client use more memory.
   #max_request_bytes: 64mb
 
+  # Maximum size of a Memcached item in the embedded engine, like `memcached -I`. The primary's limit
+  # decides, so give all nodes the same, and none may run 0.7.
+  #max_item_bytes: 1mb
+
   # Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large
   # requests and replies wait, and the clients with the most unread replies are closed. auto is half
   # of the JavaScript heap limit, at most 256mb.

@@ -336,6 +336,11 @@ export type Conf = {
    */
   readonly maxRequestBytes: number;
   /**
+   * `max_item_bytes`: Maximum size of a Memcached item in the embedded engine, like `memcached -I`. The primary's limit
+   * decides, so give all nodes the same, and none may run 0.7.
+   */
+  readonly maxItemBytes: number;
+  /**
    * `buffer_budget`: Memory for the buffers of all connections, at least max_request_bytes. When it is used up, large
    * requests and replies wait, and the clients with the most unread replies are closed. auto is half of the JavaScript
    * heap limit, at most 256mb.

@@ -47,7 +47,8 @@ export function openDataStore(
     });
     if (conf.databases === AUTO && conf.dataStore === "redis") limitDatabases(engine, seeds !== undefined);
     const common = { protocol, clock, tick, logger, backpressure, replyBytesMax };
-    return new EmbeddedDataStore({ engine, ...forEngine(engine, parts), ...common });
+    const ofProtocol = forEngine(engine, { ...parts, itemBytesMax: conf.maxItemBytes });
+    return new EmbeddedDataStore({ engine, ...ofProtocol, ...common });
   }
   const { datastoreUser: username, datastorePassword: password, datastoreDatabase: database } = conf;
   const credentials = { username, password, database };

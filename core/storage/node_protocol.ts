@@ -29,7 +29,10 @@ export interface ServerAccess {
 export interface NodeProtocol {
   readonly protocol: Protocol;
   /** Creates the parts that run the protocol's commands on the embedded engine. */
-  forEngine(engine: Engine, parts: DatastoreParts): Pick<EmbeddedParts, "executor" | "replication">;
+  forEngine(
+    engine: Engine,
+    parts: DatastoreParts & { readonly itemBytesMax: number },
+  ): Pick<EmbeddedParts, "executor" | "replication">;
   /** Creates the parts that keep replicas in a server, take its snapshots, and tag its cursors. */
   forServer(
     server: ServerAccess,

@@ -107,12 +107,16 @@ function row(
     spans: undefined,
     fixedReply: undefined,
     refusal: undefined,
+    asksDatastores: false,
     ...more,
   };
   rows.push(command);
   return command;
 }
 
+export function actsOnServer(name: string): string {
+  return `CLIENT_ERROR ${name} acts on one server; send it to the server directly`;
+}
 function refusedRow(name: string, error: string): MemcachedCommand {
   return row(name, Syntax.Any, Access.None, Routing.Refused, { fixedReply: error, refusal: error });
 }
@@ -129,11 +133,9 @@ const mayReturnCas = { unordered: true } as const;
 export const deleteCommand = row("delete", Syntax.Delete, Write, Owner);
 
 /** The commands of backups (listing.ts). */
-export const keysCommand = row("dynomite.keys", Syntax.Cursor, Read, AllNodes, {
-  merge: Merge.Cursor,
-  cursorArg: 1,
-  spans: Span.Keys,
-});
+const scansKeys = { merge: Merge.Cursor, cursorArg: 1, spans: Span.Keys } as const;
+export const keysCommand = row("dynomite.keys", Syntax.Cursor, Read, AllNodes, scansKeys);
+export const itemsCommand = row("dynomite.items", Syntax.Cursor, Read, AllNodes, scansKeys);
 export const itemCommand = row("dynomite.item", Syntax.EncodedKey, Read, Owner);
 
 const named: readonly MemcachedCommand[] = [
@@ -160,17 +162,19 @@ const named: readonly MemcachedCommand[] = [
   row("ma", Syntax.MetaArithmetic, Write, Owner, mayReturnCas),
   row("me", Syntax.MetaDebug, Read, Owner, nondeterministic),
   keysCommand,
+  itemsCommand,
   itemCommand,
   // A barrier for quiet commands. Replies have the order of the requests, so answering it here is enough.
   row("mn", Syntax.Any, None, Local, { fixedReply: "MN" }),
   row("flush_all", Syntax.FlushAll, Write, AllNodes, { merge: Merge.AllSucceeded }),
   row("verbosity", Syntax.Verbosity, None, AllNodes, { merge: Merge.AllSucceeded }),
   row("version", Syntax.Any, None, Local),
-  row("stats", Syntax.Any, None, Local),
+  row("stats", Syntax.Any, None, Local, { asksDatastores: true }),
+  row("lru_crawler", Syntax.Any, None, Local, { asksDatastores: true }),
   row("quit", Syntax.Any, None, Local),
   refusedRow("shutdown", "ERROR: shutdown not enabled"),
-  ...["slabs", "lru", "lru_crawler", "watch", "cache_memlimit", "extstore", "refresh_certs"].map((name) =>
-    refusedRow(name, `CLIENT_ERROR ${name} acts on one server; send it to the server directly`)
+  ...["slabs", "lru", "watch", "cache_memlimit", "extstore", "refresh_certs"].map((name) =>
+    refusedRow(name, actsOnServer(name))
   ),
 ];
 
@@ -186,6 +190,8 @@ export const httpRequest = row("http", Syntax.Any, None, Local, { isPlaceholder:
  */
 export const PROBED_KEY = "dynomite:alive?";
 export const legacyProbe = row("probe", Syntax.Any, None, Local, { isPlaceholder: true });
+/** `stats` for the node's own datastore. */
+export const datastoreStats = row("stats", Syntax.Any, Read, AllNodes, { isPlaceholder: true });
 /** Only peers can send these two (inspection.ts). */
 export const inspectCommand = row("dynomite.inspect", Syntax.Any, Read, AllNodes, { isPlaceholder: true });
 export const rewriteCommand = row("dynomite.rewrite", Syntax.Any, Write, AllNodes, { isPlaceholder: true });

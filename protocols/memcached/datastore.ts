@@ -11,10 +11,11 @@ export function createMemcached(): NodeProtocol {
   const protocol = new MemcachedProtocol();
   return {
     protocol,
-    forEngine: (engine) => ({
+    forEngine: (engine, { itemBytesMax }) => ({
       executor: new MemcachedExecutor(engine, {
         commands: protocol.commands,
         writer: new TextWriter(new ByteWriter()),
+        itemBytesMax,
       }),
       replication: (host) => new ItemLogs(host),
     }),

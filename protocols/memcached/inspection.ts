@@ -22,15 +22,15 @@ import { inspectCommand, type MemcachedCommand, rewriteCommand } from "./command
 const MISSING = "-";
 
 export const itemCodec: KeyCodec = {
-  countKeys: () => build(inspectCommand, "count"),
+  countKeys: () => buildRequest(inspectCommand, "count"),
   readCount: (reply) => Number(wordsOf(reply)[0]),
-  listKeys: (cursor, count) => build(inspectCommand, "list", cursor ?? "0", `${count}`),
+  listKeys: (cursor, count) => buildRequest(inspectCommand, "list", cursor ?? "0", `${count}`),
   readKeys(reply) {
     const [cursor, ...keys] = wordsOf(reply);
     return { keys: keys.map((key) => encodeLatin1(atob(key))), cursor: cursor === "0" ? undefined : cursor };
   },
-  countExisting: (keys) => build(inspectCommand, "exist", ...keys.map(toWord)),
-  digest: (keys) => build(inspectCommand, "digest", ...keys.map(toWord)),
+  countExisting: (keys) => buildRequest(inspectCommand, "exist", ...keys.map(toWord)),
+  digest: (keys) => buildRequest(inspectCommand, "digest", ...keys.map(toWord)),
   queryFor: (request) => ({
     parts: [{ request, isLocal: true }],
     answer: ([reply], out) => out.copy(reply!.bytes, reply!.start, reply!.end),
@@ -42,9 +42,9 @@ export const itemCodec: KeyCodec = {
       return { value: BigInt(`0x${value}`), expiresAt: Number(expiresAt), bytes: Number(bytes), cursor: undefined };
     }),
   addDigests: (a, b) => a + b,
-  askSize: (key) => build(inspectCommand, "size", toWord(key)),
+  askSize: (key) => buildRequest(inspectCommand, "size", toWord(key)),
   readSize: (reply) => Number(wordsOf(reply)[0]),
-  logAgain: (key) => build(rewriteCommand, toWord(key)),
+  logAgain: (key) => buildRequest(rewriteCommand, toWord(key)),
 };
 
 /** Answers `dynomite.inspect`. */
@@ -85,10 +85,10 @@ export function keyAt(request: Request, arg: number): Uint8Array {
 function toWord(key: Uint8Array): string {
   return btoa(decodeLatin1(key));
 }
-function wordsOf({ bytes, start, end }: Reply): string[] {
+export function wordsOf({ bytes, start, end }: Reply): string[] {
   return decodeLatin1(bytes, bytes.indexOf(LF, start) + 1, end - 2).split(" ");
 }
-function build(command: MemcachedCommand, ...args: readonly string[]): Request {
+export function buildRequest(command: MemcachedCommand, ...args: readonly string[]): Request {
   const request = new Request(command);
   const words = [command.name, ...args];
   request.bytes = encodeLatin1(`${words.join(" ")}\r\n`);

@@ -5,6 +5,7 @@
  * `DIFFERENTIAL_SEQUENCES=<count>` makes a run longer. tests/support/seed.ts says how to change the seed.
  */
 import { assertEquals, assertMatch, fail } from "@std/assert";
+import { decode } from "../../core/lib/bytes.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { MemcachedClient } from "../support/memcached_client.ts";
 import { CasClient, compare, invalidRequests, RequestGenerator } from "../support/memcached_differential.ts";
@@ -157,6 +158,57 @@ Deno.test("stats counts the commands, and the hits of the embedded engine, by me
   const [after] = await client.call("stats\r\n");
   assertEquals(names.map((name) => Number(new RegExp(`STAT ${name} (\\d+)`).exec(after!)?.[1])), [0, 0, 0, 0, 0, 0, 1]);
 });
+
+testWith(["memcached"], "stats has memcached's outcomes of commands, also in front of a server", async () => {
+  await using reference = await startMemcached();
+  await using server = await startMemcached();
+  await using proxy = await startEngineNode(server, memcached);
+  await using embedded = await startEmbeddedNode(memcached);
+  const [expected, ...ours] = await Array.fromAsync([reference, embedded, proxy], async ({ port }) => {
+    using client = await MemcachedClient.connect(port);
+    await client.call("stats reset\r\n");
+    await client.call("set a 0 0 1\r\n1\r\ncas a 0 0 1 987\r\n2\r\ncas b 0 0 1 987 noreply\r\n2\r\n");
+    const [, cas] = /(\d+)\r/.exec((await client.call("gets a\r\n"))[0]!)!;
+    await client.call(`cas a 0 0 1 ${cas}\r\n5\r\nincr a 1\r\nincr b 1\r\nma a MD\r\ntouch a 0\r\ngat 0 a b\r\n`);
+    await client.call("delete a\r\nmd a\r\ndelete a\r\n");
+    assertEquals((await client.call("stats settings\r\n"))[0]!.match(/^STAT \S+ ?\r/gm), null);
+    return (await client.call("stats\r\n"))[0]!.match(/^STAT ((cas|delete|incr|decr|touch)_\w+|cmd_set) \d+/gm)!.sort();
+  });
+  assertEquals(ours, [expected, expected]);
+});
+
+testWith(
+  ["memcdump"],
+  "dumps list the items of all shards, and replicas store what max_item_bytes allows",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const nodes = await startCluster([0, 1].flatMap((rack) =>
+      [0, 2 ** 31].map((token) => ({
+        rack: `rack${rack}`,
+        tokens: [token],
+        settings: { ...memcached, maxItemBytes: 4 * 1024 ** 2 },
+      }))
+    ));
+    for (const node of nodes) stack.use(node);
+    using client = await MemcachedClient.connect(nodes[0]!.port);
+    const keys = Array.from({ length: 2500 }, (_, i) => `${i}:key`).sort();
+    await client.call(keys.map((key) => `set ${key} 7 2000000000 1\r\nx\r\n`).join(""));
+    const dumped = await new Deno.Command("memcdump", { args: [`--servers=127.0.0.1:${nodes[1]!.port}`] }).output();
+    assertEquals(decode(dumped.stdout).trim().split("\n").sort(), keys);
+    const sizes = [2_000_000, 5_000_000];
+    assertEquals(
+      await client.call(sizes.map((size) => `set ${size} 0 0 ${size}\r\n${"x".repeat(size)}\r\n`).join("")),
+      [
+        "STORED\r\n",
+        "SERVER_ERROR object too large for cache\r\n",
+      ],
+    );
+    await client.send("lru_crawler metadump all\r\nquit\r\n");
+    const lines = await client.readToEnd();
+    assertEquals(lines.match(/^key=\d+%3Akey exp=2000000000 cas=\d+ cls=1 size=\d+ flags=7$/gm)!.length, keys.length);
+    assertMatch(lines, /^key=2000000 exp=-1 .*size=2000007 .*\n(.*\n)*END\r\n$/m);
+  },
+);
 
 testWith(["memcached"], "a node connects to memcached over a unix socket, and reconnects after a restart", async () => {
   const folder = await Deno.makeTempDir();

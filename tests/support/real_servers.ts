@@ -36,6 +36,7 @@ export const packages: Readonly<Record<string, string>> = {
   "redis-benchmark": "redis-tools",
   "memcached": "memcached",
   "memccapable": "libmemcached-tools",
+  "memcdump": "libmemcached-tools",
   "chromium": "chromium",
   "age": "age",
   "haproxy": "haproxy",

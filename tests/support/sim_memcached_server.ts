@@ -38,7 +38,11 @@ export class SimMemcachedServer {
       databases: 1,
     });
     const writer = new TextWriter(new ByteWriter());
-    this.#executor = new MemcachedExecutor(this.#engine, { commands: new MemcachedProtocol().commands, writer });
+    this.#executor = new MemcachedExecutor(this.#engine, {
+      commands: new MemcachedProtocol().commands,
+      writer,
+      itemBytesMax: 1024 ** 2,
+    });
     const listener = this.#listener = network.listen(address);
     const accept = async () => {
       for (;;) this.#serve(await listener.accept());

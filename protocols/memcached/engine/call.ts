@@ -3,6 +3,7 @@ import type { ItemWriter } from "../../../core/pipeline/reply_writer.ts";
 import type { Request } from "../../../core/pipeline/request.ts";
 import type { Items } from "../../../core/storage/embedded/data_types/items.ts";
 import type { ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
+import { createCounts } from "./counts.ts";
 
 /**
  * A Memcached command in execution. The protocol has validated the arguments. Reused for every command; arguments are
@@ -15,8 +16,11 @@ export class ItemCall {
   /** The buffer of the reply, if that has a limit. */
   limited: ReplyWriter | undefined;
 
-  /** `itemBytesMax` limits the combined size of a key and its value. */
-  constructor(readonly items: Items, readonly out: ItemWriter, readonly itemBytesMax: number) {}
+  /** Limits the combined size of a key and its value. */
+  itemBytesMax = Infinity;
+  counts = createCounts();
+
+  constructor(readonly items: Items, readonly out: ItemWriter) {}
 
   // Arrow functions, because handlers destructure them from the call.
   readonly arg = (index: number): Uint8Array => this.request.arg(index);

@@ -2,6 +2,7 @@
 import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
 import { addDelta, nonNumeric, parseItemNumber, writeNumber } from "./arithmetic.ts";
 import type { ItemCall, ItemHandler } from "./call.ts";
+import { countArithmetic } from "./counts.ts";
 import { resultLines, storeItem, StoreMode } from "./store_item.ts";
 
 function get({ items, out, request, arg }: ItemCall, withCas: boolean): void {
@@ -15,7 +16,7 @@ function get({ items, out, request, arg }: ItemCall, withCas: boolean): void {
 }
 
 /** Returns the value even if the new expiry is in the past. */
-function getAndTouch({ items, out, limited, request, arg, number }: ItemCall, withCas: boolean): void {
+function getAndTouch({ items, counts, out, limited, request, arg, number }: ItemCall, withCas: boolean): void {
   // A reply that is too large must fail before the first item is touched. A single item always fits.
   const hasSeveralKeys = request.argCount > request.keyArg + 1;
   for (let i = request.keyArg, bytes = 0; hasSeveralKeys && i < request.argCount; i++) {
@@ -24,7 +25,9 @@ function getAndTouch({ items, out, limited, request, arg, number }: ItemCall, wi
   const expiresAt = items.expiryOf(number(1));
   for (let i = request.keyArg; i < request.argCount; i++) {
     const key = arg(i);
-    if (items.load(key) === 0) continue;
+    const isFound = items.load(key) !== 0;
+    counts[isFound ? "touch_hits" : "touch_misses"]++;
+    if (!isFound) continue;
     items.fetched();
     items.expireAt(expiresAt);
     out.value(key, items.flags, items.value, withCas ? items.cas : undefined);
@@ -49,9 +52,11 @@ function store(mode: StoreMode): ItemHandler {
 }
 
 function arithmetic(increments: boolean): ItemHandler {
-  return ({ items, out, arg, unsigned }) => {
+  return ({ items, counts, out, arg, unsigned }) => {
     const key = arg(1);
-    if (items.load(key) === 0) return out.line("NOT_FOUND");
+    const isFound = items.load(key) !== 0;
+    countArithmetic(counts, increments, isFound);
+    if (!isFound) return out.line("NOT_FOUND");
     const value = parseItemNumber(items.value);
     if (value === undefined) return out.line(nonNumeric);
     const number = addDelta(value, unsigned(2), increments);
@@ -74,14 +79,17 @@ export const classicCommands: Readonly<Record<string, ItemHandler>> = {
   cas: store(StoreMode.Cas),
   incr: arithmetic(true),
   decr: arithmetic(false),
-  touch({ items, out, arg, number }) {
-    if (items.load(arg(1)) === 0) return out.line("NOT_FOUND");
+  touch({ items, counts, out, arg, number }) {
+    const isFound = items.load(arg(1)) !== 0;
+    counts[isFound ? "touch_hits" : "touch_misses"]++;
+    if (!isFound) return out.line("NOT_FOUND");
     items.fetched();
     items.expireAt(items.expiryOf(number(2)));
     out.line("TOUCHED");
   },
-  delete({ items, out, arg }) {
+  delete({ items, counts, out, arg }) {
     const id = items.load(arg(1));
+    counts[id === 0 ? "delete_misses" : "delete_hits"]++;
     if (id === 0) return out.line("NOT_FOUND");
     items.remove(id);
     out.line("DELETED");

@@ -3,12 +3,14 @@ import type { ItemWriter } from "../../../core/pipeline/reply_writer.ts";
 import { Access, type Command, type Request } from "../../../core/pipeline/request.ts";
 import type { Executor } from "../../../core/storage/embedded/embedded_datastore.ts";
 import type { Engine } from "../../../core/storage/embedded/engine.ts";
+import { ExpiryMode } from "../../../core/storage/embedded/expiry.ts";
 import { ReplyTooLarge, ReplyWriter } from "../../../core/storage/embedded/reply_batch.ts";
-import { inspectCommand, itemCommand, keysCommand } from "../commands.ts";
+import { datastoreStats, inspectCommand, itemCommand, itemsCommand, keysCommand } from "../commands.ts";
 import { inspect } from "../inspection.ts";
 import { listKeys, readItem } from "../listing.ts";
 import { ItemCall, type ItemHandler } from "./call.ts";
 import { classicCommands } from "./classic_commands.ts";
+import { createCounts, statLinesOf } from "./counts.ts";
 import { metaCommands } from "./meta_commands.ts";
 
 /** A writer that is pointed at another buffer for each request. */
@@ -23,11 +25,12 @@ export interface MemcachedExecutorOptions {
   readonly commands: readonly Command[];
   /** Encodes replies in the protocol's wire format. */
   readonly writer: ReusableItemWriter;
-  /** Maximum combined size of a key and its value. Defaults to memcached's: 1 MB minus its overhead per item. */
-  readonly itemBytesMax?: number;
+  /** Maximum size of an item, counted as by `memcached -I`. */
+  readonly itemBytesMax: number;
 }
 
-const ITEM_BYTES_MAX = 1024 * 1024 - 59;
+/** What memcached adds to the key and the value of an item. */
+const ITEM_OVERHEAD_BYTES = 59;
 
 /** Runs Memcached requests: calls the handler of the command. */
 export class MemcachedExecutor implements Executor {
@@ -36,12 +39,16 @@ export class MemcachedExecutor implements Executor {
   /** The handlers by command id; undefined if the engine doesn't support the command. */
   readonly #handlers: readonly (ItemHandler | undefined)[];
   readonly #call: ItemCall;
+  /** For effects. The primary has counted them, and its limit has decided. */
+  readonly #replayCall: ItemCall;
 
-  constructor(engine: Engine, { commands, writer, itemBytesMax = ITEM_BYTES_MAX }: MemcachedExecutorOptions) {
+  constructor(engine: Engine, { commands, writer, itemBytesMax }: MemcachedExecutorOptions) {
     this.#engine = engine;
     this.#writer = writer;
     this.#handlers = commands.map(({ name }) => Object.hasOwn(handlers, name) ? handlers[name] : undefined);
-    this.#call = new ItemCall(engine.items, writer, itemBytesMax);
+    this.#call = new ItemCall(engine.items, writer);
+    this.#call.itemBytesMax = itemBytesMax - ITEM_OVERHEAD_BYTES;
+    this.#replayCall = new ItemCall(engine.items, writer);
   }
 
   execute(request: Request, _replyFormat: number, out: ByteWriter): void {
@@ -49,23 +56,27 @@ export class MemcachedExecutor implements Executor {
     const handler = this.#handlers[request.command.id];
     if (handler === undefined) {
       if (request.command === inspectCommand) return inspect(request, this.#engine, out);
-      if (request.command === keysCommand) return listKeys(request, this.#engine, out);
+      if (request.command === datastoreStats) return this.#writeStats(request);
+      if (request.command === keysCommand || request.command === itemsCommand) {
+        return listKeys(request, this.#engine, out);
+      }
       if (request.command === itemCommand) return readItem(request, this.#engine, out);
       return this.#writer.line(`SERVER_ERROR the embedded engine does not support ${request.command.name}`);
     }
-    const { eviction, items, usage } = this.#engine;
+    const { eviction, expiry, items, usage } = this.#engine;
     items.flushIfDue();
     eviction.makeRoom();
     if (eviction.isFull && this.refuse(request)) return this.#writer.line(this.refusalText(undefined));
-    this.#call.request = request;
-    this.#call.now = this.#engine.clock.wall();
-    usage.setTime(this.#call.now);
+    const call = expiry.mode === ExpiryMode.Ignore ? this.#replayCall : this.#call;
+    call.request = request;
+    call.now = this.#engine.clock.wall();
+    usage.setTime(call.now);
     usage.isReading = request.command.access === Access.Read;
     const start = out.length;
-    const limited = this.#call.limited = out instanceof ReplyWriter ? out : undefined;
+    const limited = call.limited = out instanceof ReplyWriter ? out : undefined;
     limited?.beginCommand(usage.isReading);
     try {
-      this.#engine.expiry.runCommand(handler, this.#call);
+      expiry.runCommand(handler, call);
     } catch (error) {
       if (!(error instanceof ReplyTooLarge)) throw error;
       out.length = start;
@@ -73,6 +84,14 @@ export class MemcachedExecutor implements Executor {
     }
     limited?.endCommand();
     usage.isReading = false;
+  }
+
+  #writeStats(request: Request): void {
+    if (request.argCount > 1) {
+      this.#call.counts = createCounts();
+      return this.#writer.line("RESET");
+    }
+    for (const line of statLinesOf(this.#engine, this.#call.counts)) this.#writer.line(line);
   }
 
   refusalText(problem: string | undefined): string {

@@ -6,6 +6,7 @@ import { encode, NO_BYTES } from "../../../core/lib/bytes.ts";
 import { ItemMark } from "../../../core/storage/embedded/data_types/items.ts";
 import { addDelta, nonNumeric, parseItemNumber, writeNumber } from "./arithmetic.ts";
 import type { ItemCall, ItemHandler } from "./call.ts";
+import { countArithmetic } from "./counts.ts";
 import { resultCodes, storeItem, StoreMode, StoreResult } from "./store_item.ts";
 
 /** The flags of a request. */
@@ -77,6 +78,7 @@ function metaGet(call: ItemCall): void {
   const key = arg(1);
   const created = items.load(key) === 0 && flags.has("N");
   if (created) items.store(key, NO_BYTES, 0, 0, flags.has("b") ? ItemMark.BinaryKey : 0);
+  if (flags.has("T")) call.counts[items.id === 0 ? "touch_misses" : "touch_hits"]++;
   if (items.id === 0) return flags.reply("EN");
   // A client that names the item's CAS value has the value already.
   const withValue = flags.has("v") && flags.number("C", -1) !== items.cas;
@@ -162,6 +164,7 @@ function metaDelete(call: ItemCall): void {
   const { items, arg } = call;
   const flags = new Flags(call, 2, call.request.argCount);
   const id = items.load(arg(1));
+  call.counts[id === 0 ? "delete_misses" : "delete_hits"]++;
   if (id === 0) return flags.reply("NF");
   if (flags.has("C") && flags.number("C", 0) !== items.cas) return flags.reply("EX");
   const marks = items.marks & ItemMark.BinaryKey | (flags.has("I") ? ItemMark.Stale : 0);
@@ -181,6 +184,8 @@ function metaArithmetic(call: ItemCall): void {
   const binary = flags.has("b") ? ItemMark.BinaryKey : 0;
   let result: bigint;
   const created = items.load(key) === 0;
+  const increments = flags.mode() !== "D" && flags.mode() !== "-";
+  countArithmetic(call.counts, increments, !created);
   if (created) {
     if (!flags.has("N")) return flags.reply("NF");
     result = flags.unsigned("J", 0n);
@@ -192,8 +197,7 @@ function metaArithmetic(call: ItemCall): void {
       return out.line(nonNumeric);
     }
     if (cas !== 0 && cas !== items.cas) return flags.reply("EX");
-    const mode = flags.mode();
-    result = addDelta(value!, flags.unsigned("D", 1n), mode !== "D" && mode !== "-");
+    result = addDelta(value!, flags.unsigned("D", 1n), increments);
     writeNumber(items, key, result, ItemMark.BinaryKey);
   }
   const text = result.toString();

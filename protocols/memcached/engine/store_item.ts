@@ -14,6 +14,8 @@ export const resultLines = ["STORED", "NOT_STORED", "EXISTS", "NOT_FOUND", tooLa
 /** The reply codes of `ms`, by StoreResult. */
 export const resultCodes = ["HD", "NS", "EX", "NF", tooLarge] as const;
 
+const casCounts = ["cas_hits", undefined, "cas_badval", "cas_misses", undefined] as const;
+
 export interface Write {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -28,7 +30,18 @@ export interface Write {
 }
 
 /** Runs a storage command. `items` then holds the stored item. */
-export function storeItem({ items, itemBytesMax }: ItemCall, mode: StoreMode, write: Write): StoreResult {
+export function storeItem(call: ItemCall, mode: StoreMode, write: Write): StoreResult {
+  const { counts } = call;
+  const result = store(call, mode, write);
+  if (result === StoreResult.TooLarge) counts.store_too_large++;
+  else counts.cmd_set++;
+  if (result === StoreResult.Stored) counts.total_items++;
+  const casCount = mode === StoreMode.Cas ? casCounts[result] : undefined;
+  if (casCount !== undefined) counts[casCount]++;
+  return result;
+}
+
+function store({ items, itemBytesMax }: ItemCall, mode: StoreMode, write: Write): StoreResult {
   const binary = write.binaryKey ? ItemMark.BinaryKey : 0;
   const { key, value, cas } = write;
   if (key.length + value.length > itemBytesMax) {

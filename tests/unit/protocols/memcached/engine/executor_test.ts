@@ -17,7 +17,7 @@ function setUp() {
   const executor = new MemcachedExecutor(engine, {
     commands: protocol.commands,
     writer: new TextWriter(new ByteWriter()),
-    itemBytesMax: 1000,
+    itemBytesMax: 1059,
   });
   const parser = protocol.createRequestParser({ maxRequestBytes: 2000 });
   /** Runs valid requests and returns the replies. */
