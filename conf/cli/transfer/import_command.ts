@@ -1,23 +1,24 @@
 /** `dynomite import`, and the part of it that `dynomite restore` shares. */
 import { TransferError, Unfollowable } from "../../../core/backup/errors.ts";
 import { addressOf } from "../../../core/system/transport.ts";
-import { isUrl, parseUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
-import { integer, oneOf } from "../../options/value_types.ts";
+import { isUrl, parseUrl, type ServerUrl } from "../../../protocols/redis/wire/client/endpoint.ts";
+import { integer, oneOf, tcpAddress } from "../../options/value_types.ts";
 import { onSignal } from "../../setup/process/early_signals.ts";
 import { Comparison, withRest } from "../../transfer/comparison.ts";
 import { findFiles, importFiles, type SourceFile } from "../../transfer/files/file_import.ts";
 import type { Job } from "../../transfer/job.ts";
 import { KeyWriter } from "../../transfer/key_writer.ts";
 import { countKeys, Selection, sum } from "../../transfer/keys.ts";
+import type { CutOver } from "../../transfer/live/cut_over.ts";
 import { importLive } from "../../transfer/live/live_import.ts";
 import { findServers } from "../../transfer/live/servers.ts";
 import { ImportState, nothingSaved } from "../../transfer/state.ts";
-import type { AdminClient } from "../shared/admin_client.ts";
+import type { AdminClient, TcpAddress } from "../shared/admin_client.ts";
 import { readFlagFile } from "../shared/arguments.ts";
 import type { Command } from "../shared/command.ts";
 import { amount, count } from "../shared/format.ts";
 import { FlagError, type FlagRow, numberArgument, refuseFlags, textArgument } from "../shared/getopt.ts";
-import { openSession, type SessionFlags, sessionFlags } from "./session.ts";
+import { openSession, readAccess, type SessionFlags, sessionFlags } from "./session.ts";
 
 export interface ImportFlags extends SessionFlags {
   readonly match: string;
@@ -29,6 +30,8 @@ export interface ImportFlags extends SessionFlags {
   readonly stateDir: string;
   readonly once: true;
   readonly scan: true;
+  readonly cutOver: true;
+  readonly followAt: TcpAddress;
   readonly sourcePasswordFile: string;
   readonly sourceCaFile: string;
   readonly sourceCertFile: string;
@@ -74,6 +77,17 @@ const liveFlags: readonly FlagRow[] = [
   { long: "once", field: "once", doc: "exit when the cluster has caught up with the server" },
   { long: "scan", field: "scan", doc: "use SCAN and keyspace notifications, for a server that refuses replicas" },
   {
+    long: "cut-over",
+    field: "cutOver",
+    doc: "at the end, pause the server, copy its last writes, and make it refuse more",
+  },
+  {
+    long: "follow-at",
+    field: "followAt",
+    argument: { shown: "ADDRESS", type: tcpAddress },
+    doc: "with --cut-over: host:port of a node's client port, which the server then replicates without a resync",
+  },
+  {
     long: "source-password-file",
     field: "sourcePasswordFile",
     argument: fileArgument,
@@ -107,7 +121,7 @@ export const importCommand: Command<ImportFlags> = {
     "rediss://host:port or redis+sentinel://host:port/master. A server is followed until Ctrl-C. After an " +
     "interruption, the same command resumes. " + EXIT_CODES,
   async run(given, admin) {
-    const source = await (isUrl(given.operands![0]!) ? liveSource : fileSource)(given);
+    const source = await (isUrl(given.operands![0]!) ? liveSource(given, admin) : fileSource(given));
     return await runImport(given, admin, source, "imported");
   },
 };
@@ -116,7 +130,8 @@ export interface Source {
   /** Identifies the source. It changes when the source files are modified. */
   readonly identity: unknown;
   readonly databases: readonly number[] | undefined;
-  readonly needsEmptyCluster?: boolean;
+  /** The advice with which a cluster that has keys is refused. */
+  readonly ifNotEmpty?: string | undefined;
   /** The source is encrypted, so no file may have the names of its keys. */
   readonly isEncrypted?: boolean;
   /** `untilInterrupt` settles at the next Ctrl-C, which then doesn't end the process. */
@@ -132,7 +147,27 @@ export async function fileSource(
   return { files, identity, databases: given.databases, run: (job) => importFiles(files, job) };
 }
 
-async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
+async function readCutOver(
+  given: Partial<ImportFlags>,
+  url: ServerUrl,
+  admin: AdminClient,
+): Promise<CutOver | undefined> {
+  const { cutOver, followAt, scan, dryRun, onConflict, match, databases = url.database } = given;
+  if (!cutOver && followAt !== undefined) throw new FlagError("--follow-at needs --cut-over");
+  if (!cutOver) return undefined;
+  if (scan || dryRun || onConflict === "keep" || match !== undefined || databases !== undefined) {
+    throw new FlagError(
+      "--cut-over moves the whole server, so it excludes --match, --db, --scan, --dry-run and --on-conflict keep",
+    );
+  }
+  if (followAt === undefined) return { node: undefined };
+  if (url.master !== undefined) {
+    throw new FlagError("--follow-at: the sentinels would undo it; stop them, and name the master");
+  }
+  return { node: { ...await readAccess(given, admin.password), host: followAt.host, port: followAt.port } };
+}
+
+async function liveSource(given: Partial<ImportFlags>, admin: AdminClient): Promise<Source> {
   const { once, dryRun, scan, onConflict } = given;
   const url = parseUrl(given.operands![0]!);
   const keeps = onConflict === "keep";
@@ -155,18 +190,22 @@ async function liveSource(given: Partial<ImportFlags>): Promise<Source> {
     identity,
     password: password ?? endpoint.password,
   }));
+  const cutOver = await readCutOver(given, url, admin);
   const servers = await findServers({ ...url, endpoints });
   const scanReason = dryRun ? "--dry-run" : keeps ? "--on-conflict keep" : scan ? "--scan" : undefined;
   return {
     identity: [endpoints.map(addressOf), servers.map(({ name }) => name), scanReason],
     databases: url.database === undefined ? given.databases : [url.database],
+    ifNotEmpty: cutOver?.node && "the server would lack them, so empty it, or omit --follow-at",
     run: (job, untilInterrupt) =>
       importLive(servers, job, {
+        cutOver,
         scanReason: scanReason && `because of ${scanReason}`,
         followsChanges: !dryRun && !keeps,
         untilEnd: once || dryRun ? undefined : () => {
           const end = untilInterrupt();
-          job.progress.notice("caught up; following changes. Stop the clients of the source, then press Ctrl-C");
+          const next = cutOver ? "Press Ctrl-C to cut over" : "Stop the clients of the source, then press Ctrl-C";
+          job.progress.notice(`caught up; following changes. ${next}`);
           return end;
         },
       }),
@@ -187,10 +226,8 @@ export async function runImport(
   const existing = sum((await countKeys(client)).values());
   // An empty cluster has lost any earlier progress, so start over.
   if (state !== undefined && existing === 0) state.saved = nothingSaved();
-  if (source.needsEmptyCluster && existing > 0 && state?.saved.hasBegun === false) {
-    throw new TransferError(
-      `the cluster has ${amount(existing, "key")}; add --on-conflict replace or --on-conflict keep, or --exact`,
-    );
+  if (source.ifNotEmpty !== undefined && existing > 0 && state?.saved.hasBegun === false) {
+    throw new TransferError(`the cluster has ${amount(existing, "key")}; ${source.ifNotEmpty}`);
   }
   const failures = state?.saved.failures ?? {};
   const writer = await KeyWriter.of(client, { keepsExisting: onConflict === "keep", isDryRun, progress, failures });

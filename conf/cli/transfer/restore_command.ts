@@ -167,7 +167,7 @@ function restore(given: Given, admin: AdminClient, { identity, open }: Backup): 
   return runImport({ ...given, ...onConflict && { onConflict } }, admin, {
     identity,
     databases,
-    needsEmptyCluster: onConflict === undefined,
+    ifNotEmpty: onConflict === undefined ? "add --on-conflict replace or --on-conflict keep, or --exact" : undefined,
     isEncrypted,
     async run(job) {
       const { content, restoreSettings, afterWriting } = await open(job);

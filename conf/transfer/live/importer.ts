@@ -10,4 +10,6 @@ export interface Importer {
   run(): Promise<never>;
   /** Settles when the cluster has all that the server had at the time of the call. Needs `run`. */
   catchUp(): Promise<void>;
+  /** Ignores all further changes. To be called when it has caught up. */
+  stop?(): void;
 }

@@ -10,6 +10,7 @@ import { checkClock } from "../clocks.ts";
 import { type Job, refuseIndexes } from "../job.ts";
 import { sum } from "../keys.ts";
 import { indexesIn, LIST_INDEXES } from "../search_indexes.ts";
+import { checkCutOver, type CutOver, cutOver } from "./cut_over.ts";
 import { ImportedKeys } from "./imported_keys.ts";
 import type { Importer } from "./importer.ts";
 import { compareServer, findExtraKeys } from "./live_comparison.ts";
@@ -31,6 +32,7 @@ export interface LiveOptions {
   readonly followsChanges: boolean;
   /** Called when the cluster has caught up. The import ends when the promise settles, or at once if undefined. */
   readonly untilEnd: (() => Promise<void>) | undefined;
+  readonly cutOver: CutOver | undefined;
 }
 
 export async function importLive(servers: readonly SourceServer[], job: Job, options: LiveOptions): Promise<void> {
@@ -42,6 +44,7 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
     if (indexes !== "") refuseIndexes(job, `${connection.name} has search indexes (${indexes})`);
   }
   if (state !== undefined) await refuseOwnDatastore(servers, writer.client);
+  if (options.cutOver !== undefined) await checkCutOver(servers, options.cutOver);
   progress.begin("writing");
   const importers = await Promise.all(servers.map((server) => openImporter(server, job, options)));
   progress.detail = () => `${amount(writer.counts.changes, "change")}, ${describeBacklog(importers)}`;
@@ -53,12 +56,14 @@ export async function importLive(servers: readonly SourceServer[], job: Job, opt
       await options.untilEnd();
       await catchUp();
     }
-    if (comparison === undefined) return;
-    progress.begin("comparing");
-    await Promise.all(importers.map((importer) => compareServer(importer, job, comparison)));
-    progress.begin("looking for keys that only the cluster has");
-    await findExtraKeys(importers, job, comparison);
-    await catchUp();
+    if (comparison !== undefined) {
+      progress.begin("comparing");
+      await Promise.all(importers.map((importer) => compareServer(importer, job, comparison)));
+      progress.begin("looking for keys that only the cluster has");
+      await findExtraKeys(importers, job, comparison);
+      await catchUp();
+    }
+    if (options.cutOver !== undefined) await cutOver(servers, importers, job, options.cutOver);
   };
   await Promise.race([finish(), ...importers.map((importer) => importer.run())]);
 }

@@ -59,6 +59,7 @@ export class ReplicaImporter implements Importer {
   /** The replication link; undefined while disconnected. */
   #link: ReplicaLink | undefined;
   #lostSnapshots = 0;
+  #isStopped = false;
   /** The earliest time to reconnect. A server that is shutting down needs a moment without this replica. */
   #connectsAt = 0;
   /** The received part of a snapshot. */
@@ -97,8 +98,14 @@ export class ReplicaImporter implements Importer {
       });
       // Receiving ends with the round. Writing ends earlier only if it fails.
       await Promise.race([this.#receive(round), writing]);
-      await writing;
+      await (this.#isStopped ? new Promise(() => {}) : writing);
     }
+  }
+
+  stop(): void {
+    this.#isStopped = this.#round!.isOver = true;
+    this.#link?.connection.close();
+    this.#link = undefined;
   }
 
   async catchUp(): Promise<void> {
@@ -187,6 +194,7 @@ export class ReplicaImporter implements Importer {
         await Promise.race([link.receiveChanges(round.spool), this.#watch(link), this.#leaveAtShutdown(link, round)]);
       } catch (error) {
         if (!(error instanceof Unavailable)) throw error;
+        if (this.#isStopped) return;
         this.#job.progress.notice(error.message);
         await this.#connect();
       }

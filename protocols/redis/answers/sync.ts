@@ -36,6 +36,7 @@ export function replconf(call: Call): void {
     }
     if (name === "listening-port") reader.port = value;
     else if (name === "rdb-only") reader.wantsOnlyKeys = value === 1;
+    else if (name === "has-keys") reader.hasKeys = value === 1;
     // Only Valkey sends its version.
     else if (name === "version") reader.valkeyVersion = value;
     else if (name === "capa") reader.acceptsMark ||= args[i + 1]!.toLowerCase() === "eof";

@@ -32,6 +32,8 @@ export interface ReaderState extends FileReader {
   offset: number;
   /** When the reader connected or last sent an ACK, in monotonic ms. */
   heardAt: number;
+  /** The reader stands in for a server that has all keys, and will continue the feed (cut_over.ts). */
+  hasKeys?: boolean;
   /** Set if the reader wants the frames of frames.ts instead. */
   frames?: FrameFeed | "wanted";
 }
@@ -97,6 +99,11 @@ export class Feed {
 
   /** Continues on another connection, after this replication offset. Returns false if it can't. */
   resume(client: ClientView, reader: ReaderState, offset: number): boolean {
+    if (this.reader.hasKeys && this.state === "streaming") {
+      // Since the feed began, that server has only pinged its own replicas.
+      if (this.#start !== this.#parts.offset || !(offset >= this.#start)) return false;
+      [this.#start, this.#end] = [offset, offset + this.#end - this.#start];
+    }
     if (this.state !== "streaming" || !(offset >= this.#start && offset <= this.#end)) return false;
     this.client.close();
     this.client = client;
@@ -140,7 +147,7 @@ export class Feed {
       await changes.aimAt(cut);
       void this.#follow(changes);
     }
-    await this.#sendKeys();
+    await (this.reader.hasKeys ? this.#skipKeys() : this.#sendKeys());
     if (!wantsOnlyKeys) await this.#stream();
   }
   /** Returns undefined if a server doesn't allow a snapshot that the logs can continue. */
@@ -182,6 +189,11 @@ export class Feed {
     }
   }
 
+  async #skipKeys(): Promise<void> {
+    if (this.#changes !== undefined) return this.#rack[Symbol.dispose]();
+    // The nodes send their changes only after their keys.
+    while (this.#rack.hasKeys) await this.#pause((await this.#rack.readKeys()).length === 0 ? POLL_MS : 0);
+  }
   async #sendKeys(): Promise<void> {
     const [{ reader }, rack] = [this, this.#rack];
     using file = new SnapshotFile(reader, this.#parts.mark, this.#parts.openSpool());
@@ -208,7 +220,7 @@ export class Feed {
 
   async #stream(): Promise<never> {
     this.#enter("streaming");
-    for (let sentAt = 0;; await this.#awaitReader()) {
+    for (let sentAt = -Infinity;; await this.#awaitReader()) {
       while (this.#end - this.#start > this.#unsentBytes + BACKLOG_BYTES) this.#start += this.#backlog.shift()!.length;
       if (this.#unsent.length > 0) {
         this.#unsentBytes -= this.#unsent[0]!.length;

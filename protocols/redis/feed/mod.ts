@@ -93,7 +93,7 @@ export class Feeds {
     const former = this.#feeds.get(args[1] ?? "");
     // A replica tries again after this error, and falls back to SYNC after others.
     if (former?.outage !== undefined) return `NOMASTERLINK ${former.outage}`;
-    if (former?.resume(client, reader, Number(args[2]) - 1)) {
+    if (!reader.hasKeys && former?.resume(client, reader, Number(args[2]) - 1)) {
       stats.sync_partial_ok++;
       return void out.status("CONTINUE");
     }
@@ -102,7 +102,8 @@ export class Feeds {
     if (rack === undefined) return `NOMASTERLINK ${NO_RACK}`;
     if (this.#feeds.size >= FEEDS_MAX) this.#feeds.values().find(({ client }) => client.isClosed)?.end();
     if (this.#feeds.size >= FEEDS_MAX) return `NOMASTERLINK this node serves ${FEEDS_MAX} replicas already`;
-    const [id, { offset }] = [this.#randomId(), this];
+    const [id, offset] = reader.hasKeys ? [args[1]!, Number(args[2]) - 1] : [this.#randomId(), this.offset];
+    if (!Number.isSafeInteger(offset) || offset < 0) return "ERR expected a replication id and an offset";
     // A lone node's own changes are committed and whole, and a log would slow its clients.
     const readsLogs = !reader.wantsOnlyKeys && logs.refusal === undefined && !logs.isAlone;
     const feed = new Feed(client, reader, {
@@ -120,6 +121,7 @@ export class Feeds {
       },
     });
     this.#feeds.set(id, feed);
+    if (reader.hasKeys) return void out.status("CONTINUE");
     stats.sync_full++;
     if ((args[1] ?? "?") !== "?") stats.sync_partial_err++;
     logger.notice("replica {client} gets all keys from {rack}", {
