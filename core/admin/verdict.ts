@@ -128,7 +128,13 @@ export function examine(topology: TopologyBody, capacity: CapacityBody | Error):
   const own = racks.find(({ workers }) => workers.some(({ self }) => self))?.datacenter;
   const local = racks.filter(({ datacenter }) => datacenter === own);
   if (own !== undefined && local.length < (copies ?? 0)) {
-    add(`${own} has ${local.length} of ${copies} copies`, `Add ${amount(copies! - local.length, "node")} with --join.`);
+    const text = `${own} has ${local.length} of ${copies} copies`;
+    const { rules = [] } = topology;
+    // A successor may be a single node.
+    const onlySucceeds = rules.some(({ successors }) => successors.includes(own)) &&
+      !rules.some(({ home }) => home === own);
+    if (onlySucceeds) add(text, undefined, "healthy");
+    else add(text, `Add ${amount(copies! - local.length, "node")} with --join.`);
   }
   if (capacity instanceof Error) add(`the capacity isn't known: ${capacity.message}`);
   for (const { node, problems } of capacity instanceof Error ? [] : capacity) {

@@ -31,6 +31,13 @@ async function assertCopies(world: Regions, command: string, expected: string): 
 }
 const between = (one: Machine, other: Machine) => (a: Machine, b: Machine) => a === one && b === other;
 
+testInRegions("a successor with one node is healthy, until it is the home", SMALL, async (world) => {
+  const [eu, us] = await begin(world);
+  const levelAt = async (machine: Machine) =>
+    (await machine.status()).find(({ text }) => text.endsWith("has 1 of 3 copies"))!.level;
+  assertEquals([await levelAt(eu), await levelAt(us)], ["degraded", "healthy"]);
+});
+
 testInRegions("merged keys don't wait for other clients' requests during a round", {
   nodes: { eu: 3, us: 1, ap: 1 },
   isExact: true,
