@@ -1,6 +1,7 @@
 /** What any node can tell about the requests and keys of its whole datacenter (node/insight/). */
 import type { HotKeysJson } from "../stats/hot_keys.ts";
 import type { SlowEntry } from "../stats/slow_log.ts";
+import type { ShownKey } from "../stats/shown_key.ts";
 
 /** The nodes that a query covers: this process, the workers of its machine, or all nodes of its datacenter. */
 export type Extent = "node" | "machine" | "datacenter";
@@ -35,9 +36,7 @@ export interface EventRecorder {
   record(type: RecordedType, text: string, client?: string): void;
 }
 
-export interface BigKey {
-  /** Bytes that aren't UTF-8 become U+FFFD. */
-  readonly key: string;
+export interface BigKey extends ShownKey {
   readonly database: number;
   readonly bytes: number;
   /** The node whose copy was measured. */

@@ -8,11 +8,12 @@
  *     |-- previous ---|- current -|        40 % into the current window:
  *            |####### result ######|       60 % of the previous counts + the current ones
  */
-import { decode, encodeLatin1 } from "../lib/bytes.ts";
+import { encodeLatin1 } from "../lib/bytes.ts";
 import type { Clock } from "../system/clock.ts";
 import type { Random } from "../system/random.ts";
 import { Access, KeyList, type Request, Routing } from "../pipeline/request.ts";
 import { FrequentItems } from "./frequent_items.ts";
+import { idOfKey, showKey, type ShownKey } from "./shown_key.ts";
 
 const WINDOW_MS = 60_000;
 /** Size of the table: a key that is in more than 1 of this many sampled requests is found. */
@@ -31,10 +32,7 @@ const NEVER = 2 ** 30;
 const LENGTH_SEPARATOR = "\u0100";
 
 /** A key in the body of `/hotkeys`. */
-export interface HotKey {
-  readonly key: string;
-  /** Present if the key isn't UTF-8; `key` is then in base64. */
-  readonly encoding?: "base64" | undefined;
+export interface HotKey extends ShownKey {
   /** Share of the sampled requests that used the key. */
   readonly share_percent: number;
   /** Estimated requests per second. */
@@ -180,10 +178,9 @@ function nameOf(request: Request, arg: number): string {
   return end - start > KEY_BYTES_MAX ? `${name}${LENGTH_SEPARATOR}${end - start}` : name;
 }
 
-function keyOf(name: string): Pick<HotKey, "key" | "encoding"> {
-  const [bytes = ""] = name.split(LENGTH_SEPARATOR);
-  const key = decode(encodeLatin1(bytes));
-  return key.includes("\ufffd") ? { key: btoa(bytes), encoding: "base64" } : { key };
+function keyOf(name: string): ShownKey {
+  const [start = "", length = start.length] = name.split(LENGTH_SEPARATOR);
+  return showKey(encodeLatin1(start), Number(length));
 }
 
 /** Rounds to two decimal places. */
@@ -197,7 +194,7 @@ export function mergeHotKeys(lists: readonly HotKeysJson[]): HotKeysJson {
   const weighted = lists.flatMap(({ keys, sampled_requests }) =>
     keys.map((key) => ({ key, share: key.share_percent * sampled_requests / Math.max(sampled, 1) }))
   );
-  const keys = [...Map.groupBy(weighted, ({ key }) => `${key.encoding} ${key.key}`).values()].map((parts): HotKey => {
+  const keys = [...Map.groupBy(weighted, ({ key }) => idOfKey(key)).values()].map((parts): HotKey => {
     const sum = (of: (part: typeof parts[number]) => number) => parts.reduce((total, part) => total + of(part), 0);
     const share = sum(({ share }) => share);
     return {

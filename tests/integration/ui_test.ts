@@ -15,6 +15,7 @@ import { homeRule, regionView } from "../support/home_rules.ts";
 import { freePort, Program, runProgram, until } from "../support/program.ts";
 import { RespClient } from "../support/resp_client.ts";
 import { LOOPBACK_ADDRESSES, NAMESPACES, testWith } from "../support/real_servers.ts";
+import { startEmbeddedNode } from "../support/test_node.ts";
 import { fixture, racksOf } from "../support/ui_fixtures.ts";
 import { UiServer } from "../support/ui_server.ts";
 
@@ -364,9 +365,9 @@ testWith([BROWSER], "/ui asks for the admin_token, stores it for the tab, and se
   const field = page.getByLabel("admin_token or password");
   await field.waitFor();
   assertEquals(await accessibilityFindings(page), []);
-  await field.fill("wrong");
+  await field.fill("open-sesame\u200b");
   await page.keyboard.press("Enter");
-  await until("the wrong one was tried", () => server.authorizations.has(`Basic ${btoa(":wrong")}`), LIMIT_MS);
+  await untilText(page, "#token-reason", "That login was refused");
   await field.fill("open-sesame");
   await page.keyboard.press("Enter");
   await untilText(page, "#health-value", "3 of 3 up");
@@ -434,6 +435,34 @@ testWith([BROWSER], "/ui shows no hot key of which it has only a few samples", a
   await untilText(page, "#hot-note", "No key stands out in 5 sampled requests");
   assertEquals(await page.locator("#hot-body tr").count(), 0);
 });
+
+testWith(
+  [BROWSER],
+  "/ui counts the keys, tells odd names apart, and finds the hot one among few requests",
+  async () => {
+    await using node = await startEmbeddedNode({ hotkeysSampleEvery: 1 });
+    using client = await RespClient.connect(node.port);
+    const keys = ["a", "a ", "", "a\u200b", Uint8Array.of(255), Uint8Array.of(254), "x".repeat(2000), "x".repeat(2001)];
+    await client.pipeline([["MSET", ...keys.flatMap((key) => [key, "v"])], ["GET", "a"], ["GET", "a"], [
+      "GET",
+      "missing",
+    ]]);
+    await using browser = await Browser.start();
+    const { page } = await browser.open(`${node.statsUrl}/ui`);
+    await page.setViewportSize({ width: 360, height: 740 });
+    await untilText(page, "#nodes-note", "8 keys in localdc");
+    await untilText(page, "#hot-body td", "a");
+    await page.getByRole("button", { name: "Scan all keys" }).click();
+    await untilText(page, "#big-note", "8 keys, finished");
+    const names = await page.locator("#big-body td:first-child").allTextContents();
+    assertEquals(names.map((name) => name.replace(/x+/, "x")).sort(), [
+      ...['""', '"a "', '"a\\u{200b}"', "a", "base64: /g==", "base64: /w=="],
+      ...["x… (2,000 bytes)", "x… (2,001 bytes)"],
+    ]);
+    assertLessOrEqual(await page.evaluate("document.documentElement.scrollWidth"), 360);
+    assertMatch((await client.call("INFO", "stats")).text, /^keyspace_hits:2\r$/m);
+  },
+);
 
 testWith([BROWSER], "/ui shows hostile names and keys as plain text", async () => {
   const hostile = `<img src=x onerror="document.title='broken in'"><script>document.title='broken in'</script>"'&`;

@@ -19,6 +19,7 @@ export class ConnectionView {
   /** @type {number | undefined} */
   #lostAt;
   #paused = false;
+  #hasTried = false;
 
   /**
    * @param {Api} api
@@ -31,6 +32,7 @@ export class ConnectionView {
       event.preventDefault();
       api.logIn(user.value, input.value);
       input.value = "";
+      this.#hasTried = true;
       retry();
     });
     setInterval(() => this.#show(), 1000);
@@ -58,8 +60,9 @@ export class ConnectionView {
   askToken(error) {
     const hadFocus = this.#token.contains(document.activeElement);
     this.#token.hidden = error === undefined;
-    if (error !== undefined) setText(this.#reason, error.message);
-    else if (hadFocus) byId("main").focus();
+    if (error !== undefined) {
+      setText(this.#reason, `${this.#hasTried ? "That login was refused: " : ""}${error.message}`);
+    } else if (hadFocus) byId("main").focus();
   }
 
   #show() {

@@ -101,3 +101,15 @@ export function plural(number, word) {
 export function timeOfDay(ms) {
   return new Date(ms).toLocaleTimeString("en-GB");
 }
+
+/**
+ * The name of a key, so that different ones look different: `job:1`, `"job:1 "`, `base64: /w==`, `aaa… (300 bytes)`.
+ *
+ * @param {import("../../stats/shown_key.ts").ShownKey} shown
+ */
+export function keyName({ key, encoding, key_bytes }) {
+  const escape = (/** @type {string} */ character) => `\\u{${character.codePointAt(0)?.toString(16)}}`;
+  const visible = key.replace(/(?! )[\p{C}\p{Z}]| (?= )/gu, escape);
+  const name = encoding ? `base64: ${key}` : visible !== key || /^$|^[ "]| $/.test(key) ? `"${visible}"` : key;
+  return key_bytes === undefined ? name : `${name}… (${plural(key_bytes, "byte")})`;
+}

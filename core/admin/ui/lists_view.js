@@ -2,7 +2,7 @@
 /// <reference lib="dom" />
 /** The tables of capacity, events, the slow log, the clients, and the hot and big keys. */
 import { byId, element, setText, syncRows } from "./dom.js";
-import { bytes, count, duration, NONE, percent, plural, rate, timeOfDay } from "./format.js";
+import { bytes, count, duration, keyName, NONE, percent, plural, rate, timeOfDay } from "./format.js";
 
 /** @import { CapacityBody, ClusterEvent } from "../../reports/admin_bodies.ts" */
 /** @import { BigKeysBody } from "../../reports/insight.ts" */
@@ -11,7 +11,7 @@ import { bytes, count, duration, NONE, percent, plural, rate, timeOfDay } from "
 /** @import { SlowEntryJson } from "../../stats/slow_log.ts" */
 
 const ROWS_MAX = 50;
-/** With fewer samples, the rank of a key is mostly noise. */
+/** With fewer samples, the rank of a key is mostly noise, unless it has several, and most of all. */
 const SAMPLES_MIN = 10;
 
 /**
@@ -119,9 +119,12 @@ export function showHotKeys({ sampled_requests, window_seconds, keys, missing_no
   const names = missing.length > 3 ? plural(missing.length, "node") : missing.join(", ");
   for (const id of ["hot-missing", "slow-missing"]) setText(byId(id), names && `No answer from ${names}`);
   const body = byId("hot-body");
-  const shown = keys.filter((key) => key.share_percent / 100 * sampled_requests >= SAMPLES_MIN).slice(0, ROWS_MAX);
-  syncRows(body, shown, (item) => item.key, () => row(4), (at, item) => {
-    fill(at, [item.key, "", rate(item.per_second), percent(item.read_percent)]);
+  const shown = keys.filter(({ share_percent: share }) =>
+    share / 100 * sampled_requests >= (share > 50 ? 2 : SAMPLES_MIN)
+  )
+    .slice(0, ROWS_MAX);
+  syncRows(body, shown, keyName, () => row(4), (at, item) => {
+    fill(at, [keyName(item), "", rate(item.per_second), percent(item.read_percent)]);
     at.children[1]?.replaceChildren(bar(item.share_percent), percent(item.share_percent));
   });
   byId("hot-table").hidden = shown.length === 0;
@@ -133,8 +136,8 @@ export function showHotKeys({ sampled_requests, window_seconds, keys, missing_no
 
 /** @param {BigKeysBody} search */
 export function showBigKeys({ state, time, scanned_keys, problem, keys }) {
-  syncRows(byId("big-body"), keys, (item) => `${item.database} ${item.key}`, () => row(3), (at, item) => {
-    fill(at, [item.key, String(item.database), bytes(item.bytes)]);
+  syncRows(byId("big-body"), keys, (item) => `${item.database} ${keyName(item)}`, () => row(3), (at, item) => {
+    fill(at, [keyName(item), String(item.database), bytes(item.bytes)]);
   });
   byId("big-table").hidden = keys.length === 0;
   const progress = time === null ? "whole datacenter" : `${timeOfDay(time)}, ${plural(scanned_keys, "key")}, ${state}`;

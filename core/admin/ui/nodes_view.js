@@ -2,7 +2,7 @@
 /// <reference lib="dom" />
 /** The table of machines: the content of the ring, and this node's links to each peer. */
 import { byId, element, setText, syncRows } from "./dom.js";
-import { count, duration, NONE, percent, rate, span } from "./format.js";
+import { count, duration, NONE, percent, plural, rate, span } from "./format.js";
 import { byMachine, mergeWorkers, sum } from "./machines.js";
 import { namer, nodeId } from "./node_id.js";
 import { serves } from "./node_states.js";
@@ -54,6 +54,7 @@ export class NodesView {
   /** @param {TopologyBody} topology */
   show(topology) {
     this.#topology = topology;
+    setText(byId("nodes-note"), [...describeKeys(topology), "as seen from this node"].join("; "));
     this.#render();
   }
 
@@ -179,4 +180,17 @@ function trafficTexts(node, peers) {
     seenMsAgo === null ? NONE : seenMsAgo < 1000 ? "now" : `${span(seenMsAgo / 1000)} ago`,
     peers.find((peer) => peer.last_error)?.last_error ?? node.problem ?? "",
   ];
+}
+
+/**
+ * The number of keys in each datacenter that has a rack whose nodes all report theirs.
+ *
+ * @param {TopologyBody} topology
+ */
+function describeKeys({ datacenters }) {
+  return datacenters.flatMap(({ name, racks }) => {
+    const totals = racks.map(({ nodes }) => nodes.reduce((sum, { keys }) => sum + (keys ?? NaN), 0));
+    const total = Math.max(...totals.filter(Number.isFinite));
+    return total < 0 ? [] : [`${plural(total, "key")} in ${name}`];
+  });
 }

@@ -124,7 +124,10 @@ export function memoryUsage(call: Call): void {
     samples = call.count(++i);
     if (samples < 0) throw new CommandError(syntaxError);
   }
+  // As in Redis, it is neither a hit nor a miss.
+  const { hits, misses } = call.engine.usage;
   const id = keyspace.peek(call.arg(2));
+  Object.assign(call.engine.usage, { hits, misses });
   if (id === 0) call.out.nil();
   else call.out.integer(encodings.bytesOf(id, keyspace.type as KeyType, samples));
 }
