@@ -13,6 +13,7 @@ import { RespClient } from "../support/resp_client.ts";
 import { startEmbeddedNode, untilReady } from "../support/test_node.ts";
 import { faultRemedies } from "../../core/reports/health.ts";
 import { nodeStates } from "../../core/contracts/node_state.ts";
+import runbooks from "../../docs/operate/alerts.md" with { type: "text" };
 import dashboardJson from "../../conf/deploy/grafana/dynomite.json" with { type: "json" };
 
 interface Panel {
@@ -185,11 +186,13 @@ Deno.test("the expressions of the dashboard use its variables", () => {
 Deno.test("the alerts cover the common failures, each with a severity and a description", () => {
   const names = rules.map(({ alert }) => alert);
   assertEquals(new Set(names).size, names.length);
+  assertEquals(runbooks.match(/(?<=^## ).*/gm), names);
   const needed = ["NodeDown", "ErrorRate", "HighLatency", "MissedWrites", "EventLoopLag", "BuffersFull", "PeerDown"];
   for (const name of needed) assert(names.includes(`Dynomite${name}`), name);
   for (const { alert, labels, annotations, for: time } of rules) {
     assert(["warning", "critical"].includes(labels.severity!), alert);
     assert(annotations.summary!.length > 10 && annotations.description!.endsWith("."), alert);
+    assertEquals(annotations.runbook, `docs/operate/alerts.md#${alert.toLowerCase()}`);
     if (time !== undefined) assertMatch(time, /^\d+[smh]$/, alert);
   }
 });

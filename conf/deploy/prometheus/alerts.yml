@@ -8,6 +8,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitenodedown
           summary: "{{ $labels.instance }} is not responding"
           description: >-
             Prometheus could not read its metrics for a minute. Other replicas serve its keys. When it is back, it gets the writes
@@ -16,6 +17,7 @@ groups:
         expr: changes(process_start_time_seconds{job="dynomite"}[15m]) > 2
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitenoderestarts
           summary: "{{ $labels.instance }} restarted {{ $value }} times in 15 minutes"
           description: See the log of the node for the reason.
       - alert: DynomiteNodeNotNormal
@@ -23,6 +25,7 @@ groups:
         for: 30m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitenodenotnormal
           summary: "{{ $labels.instance }} has been {{ $labels.state }} for 30 minutes"
           description: If an operator set the state and forgot it, /state/normal on the stats port resets it.
       - alert: DynomiteDatastoreDown
@@ -30,12 +33,14 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitedatastoredown
           summary: "The datastore of {{ $labels.instance }} is down"
           description: The node uses other replicas where possible. Its own replica misses all writes.
       - alert: DynomiteDiskFull
         expr: dynomite_server_disk_full == 1
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitediskfull
           summary: "The disk of {{ $labels.instance }} is full"
           description: The node refuses commands that add data. Delete keys or other files on the disk.
 
@@ -46,6 +51,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitememoryalmostfull
           summary: "Data that can't be evicted takes {{ $value | humanizePercentage }} of maxmemory on {{ $labels.instance }}"
           description: At the limit, writes fail. Raise maxmemory, add nodes, or delete keys.
       - alert: DynomiteDiskAlmostFull
@@ -53,6 +59,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitediskalmostfull
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} left"
           description: When none is left, writes fail. Enlarge the disk, add nodes, or delete keys or other files.
       - alert: DynomiteDiskFillingUp
@@ -63,6 +70,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitediskfillingup
           summary: "At this rate, the disk of {{ $labels.instance }} will be full within 4 hours"
           description: Then writes fail. Enlarge the disk, add nodes, or delete keys or other files.
       - alert: DynomiteSlowFsync
@@ -70,12 +78,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteslowfsync
           summary: "An fsync on {{ $labels.instance }} takes {{ $value | humanizeDuration }} on average"
           description: The disk is overloaded or failing.
       - alert: DynomiteCertificateExpires
         expr: dynomite_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitecertificateexpires
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: After that, clients and peers can't connect. Renew the certificate.
 
@@ -88,6 +98,7 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteerrorrate
           summary: "{{ $labels.instance }} fails {{ $value | humanizePercentage }} of its client requests"
           description: >-
             These errors come from Dynomite, not from the datastore, for example timeouts or a missing quorum. The label reason of
@@ -99,6 +110,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteerrorreplies
           summary: "{{ $value | humanizePercentage }} of the replies of {{ $labels.instance }} are errors"
           description: This includes errors of the datastore. INFO errorstats counts them by name.
       - alert: DynomiteHighLatency
@@ -108,12 +120,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitehighlatency
           summary: "The p99 latency of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: Compare the hops engine, peer and remote_peer of dynomite_latency_seconds. /slowlog has the slowest requests.
       - alert: DynomiteMissedWrites
         expr: increase(dynomite_missed_writes_total[5m]) > 0
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitemissedwrites
           summary: "A replica missed {{ $value | humanize }} writes from {{ $labels.instance }}"
           description: >-
             The log of {{ $labels.instance }} names the replica. It is stale until repaired: run dynomite verify --repair.
@@ -122,6 +136,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitereplicalag
           summary: "A replica is {{ $value | humanizeDuration }} behind {{ $labels.instance }}"
           description: >-
             If the replica is up, its disk, memory or network can't keep up. dynomite describe shows which one it is.
@@ -130,6 +145,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteclockoffset
           summary: "{{ $labels.instance }} sees a clock that is {{ $value | humanizeDuration }} from the cluster's time"
           description: dynomite status names the machine. If most clocks go wrong, keys expire at the wrong time. Synchronize the clocks.
       - alert: DynomiteUnavailable
@@ -137,6 +153,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteunavailable
           summary: "{{ $labels.instance }} can't serve {{ $labels.class }} requests for some keys"
           description: dynomite status names the cause, and what to do.
       - alert: DynomiteNoMajority
@@ -144,6 +161,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitenomajority
           summary: "{{ $value }} shards of {{ $labels.instance }} have no majority of their replicas"
           description: Requests at dc_quorum and above fail for their keys. Those at dc_one work.
       - alert: DynomiteQuorumNotMet
@@ -153,6 +171,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitequorumnotmet
           summary: "Requests to {{ $labels.instance }} miss their consistency level"
           description: Too few replicas respond, or their replies differ.
 
@@ -163,6 +182,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitedatacentercutoff
           summary: "{{ $labels.instance }} can't exchange writes with {{ $labels.datacenter }}"
           description: >-
             The network between the datacenters or all nodes of the other one are down. dynomite top shows how many writes wait.
@@ -171,6 +191,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitebacklogfilling
           summary: "The backlog of {{ $labels.instance }} for {{ $labels.datacenter }} is filling up"
           description: >-
             From a quarter of its limit on, writes to merged keys can be refused. Reconnect or remove that datacenter, or add disk space.
@@ -179,6 +200,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitepeerdown
           summary: "{{ $labels.instance }} can't reach {{ $labels.peer }}"
           description: "The peer in {{ $labels.datacenter }}/{{ $labels.rack }} or the network is down. /peers has the last error."
       - alert: DynomitePeerDownForAll
@@ -188,6 +210,7 @@ groups:
         for: 2m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitepeerdownforall
           summary: "No node can reach {{ $labels.peer }}"
           description: "Its keys are unavailable in {{ $labels.datacenter }}/{{ $labels.rack }}."
       - alert: DynomiteNodeSick
@@ -195,6 +218,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitenodesick
           summary: "{{ $labels.node }} has a fault: {{ $labels.kind }}"
           description: "The other nodes serve its keys. dynomite status has the details and the remedy."
       - alert: DynomitePeerNotServing
@@ -202,6 +226,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitepeernotserving
           summary: "{{ $labels.peer }} is {{ $labels.state }}"
           description: The node is up, but its datastore refuses requests. It misses writes. /peers has the error.
       - alert: DynomitePeerTimeouts
@@ -211,6 +236,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitepeertimeouts
           summary: "Requests from {{ $labels.instance }} to its peers time out"
           description: "{{ $value | humanize }} requests per second. A peer, its datastore or the network is slow."
       - alert: DynomiteRingMismatch
@@ -220,6 +246,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteringmismatch
           summary: "Nodes disagree about the ring in {{ $labels.datacenter }}/{{ $labels.rack }}"
           description: Some requests go to the wrong owners. Compare /topology of the nodes.
 
@@ -230,12 +257,14 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitebackupstale
           summary: "The newest restorable moment is {{ $value | humanizeDuration }} old"
           description: Check the log of dynomite backup --follow. If it is retired, run dynomite backup --forget.
       - alert: DynomiteBackupFault
         expr: min by (job, kind) (dynomite_backup_fault_age_seconds) < 3600
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitebackupfault
           summary: "The continuous backup has a new fault: {{ $labels.kind }}"
           description: Some moments may be lost. See the events, and dynomite restore ARCHIVE --list.
 
@@ -248,6 +277,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteeventlooplag
           summary: "The event loop lag of {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           description: Its CPU core is overloaded. This delays every request.
       - alert: DynomiteBuffersFull
@@ -255,12 +285,14 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomitebuffersfull
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of buffer_budget"
           description: Above the limit, clients have to wait. Clients read replies too slowly, or values are large.
       - alert: DynomiteEvictions
         expr: increase(dynomite_evictions_total[10m]) > 0
         labels: { severity: warning }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteevictions
           summary: "{{ $labels.instance }} closed connections to free memory"
           description: They held buffers that other clients needed. The log names them.
       - alert: DynomiteHeapFull
@@ -268,5 +300,6 @@ groups:
         for: 5m
         labels: { severity: critical }
         annotations:
+          runbook: docs/operate/alerts.md#dynomiteheapfull
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its heap"
           description: At the limit the process crashes. Add memory, or lower buffer_budget.
