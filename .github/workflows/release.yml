@@ -39,6 +39,7 @@ jobs:
           kind create cluster --wait 300s
           kind load docker-image dynomite:smoke
           bash tests/smoke/kubernetes.sh dynomite:smoke
+          bash tests/smoke/regions.sh dynomite:smoke
 
   executables:
     needs: [ci, smoke]

@@ -1,3 +1,31 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: dynomite-db-backup
+spec:
+  podSelector:
+    matchLabels: { app.kubernetes.io/name: dynomite-db }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: dynomite-db-backup }
+      ports:
+        - { port: clients }
+        - { port: stats }
+---
+# Room for four backups: the last three stay until the next one is complete.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: dynomite-db-backup
+  annotations: { helm.sh/resource-policy: keep }
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: { storage: 10Gi }
+---
 # A nightly backup of the cluster in kubernetes/. The volume dynomite-db-backup keeps the last three.
 apiVersion: batch/v1
 kind: CronJob
@@ -23,7 +51,7 @@ spec:
             seccompProfile: { type: RuntimeDefault }
           containers:
             - name: backup
-              image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
+              image: registry.invalid/dynomite:0.8.0
               args: [
                 backup,
                 /backup/dynomite.rdb,
@@ -52,29 +80,3 @@ spec:
               secret: { secretName: dynomite-db, items: [{ key: password, path: password }] }
             - name: tmp
               emptyDir: { sizeLimit: 256Mi }
----
-# Room for four backups: the last three stay until the next one is complete.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: dynomite-db-backup
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: { storage: 10Gi }
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: dynomite-db-backup
-spec:
-  podSelector:
-    matchLabels: { app.kubernetes.io/name: dynomite-db }
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels: { app.kubernetes.io/name: dynomite-db-backup }
-      ports:
-        - { port: clients }
-        - { port: stats }

@@ -1,3 +1,31 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: dynomite-db-archive
+spec:
+  podSelector:
+    matchLabels: { app.kubernetes.io/name: dynomite-db }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: dynomite-db-archive }
+      ports:
+        - { port: clients }
+        - { port: stats }
+---
+# Room for --spool-size, which holds the changes while the store is down.
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: dynomite-db-archive
+  annotations: { helm.sh/resource-policy: keep }
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests: { storage: 5Gi }
+---
 # A continuous backup of the cluster in kubernetes/. The Secret dynomite-db-archive has ARCHIVE, which is s3://bucket/path
 # or a folder in /backup, and the AWS_* variables. For a pod's own credentials, set serviceAccountName instead of keys.
 # To encrypt the archive, add --recipient=age1... to the arguments.
@@ -23,7 +51,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: backup
-          image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
+          image: registry.invalid/dynomite:0.8.0
           args:
             - backup
             - --follow
@@ -57,29 +85,3 @@ spec:
           secret: { secretName: dynomite-db, items: [{ key: password, path: password }] }
         - name: tmp
           emptyDir: { sizeLimit: 256Mi }
----
-# Room for --spool-size, which holds the changes while the store is down.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: dynomite-db-archive
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests: { storage: 5Gi }
----
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: dynomite-db-archive
-spec:
-  podSelector:
-    matchLabels: { app.kubernetes.io/name: dynomite-db }
-  policyTypes: [Ingress]
-  ingress:
-    - from:
-        - podSelector:
-            matchLabels: { app.kubernetes.io/name: dynomite-db-archive }
-      ports:
-        - { port: clients }
-        - { port: stats }

@@ -1,3 +1,4 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # Restores the newest backup of backup-cronjob.yaml; dynomite.rdb.1 is the one before. If the cluster has keys, add
 # --on-conflict=keep or --on-conflict=replace to the arguments.
 apiVersion: batch/v1
@@ -21,7 +22,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
+          image: registry.invalid/dynomite:0.8.0
           args:
             - restore
             - /backup/dynomite.rdb

@@ -37,7 +37,7 @@ export const CORE: readonly string[] = [
   ...filesIn(
     "integration",
     `readme replica_crash replica_file stored_archive sqlite_file peer_tls ordered_replication databases memcached
-    memcached_log stalls torture releases workflows`,
+    memcached_log stalls torture releases workflows chart cut_over`,
   ),
   ...filesIn("upgrade", "host_upgrade data_files"),
 ];

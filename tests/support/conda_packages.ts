@@ -14,17 +14,18 @@ export const condaPackages: Readonly<Record<string, string>> = {
   ...redisPackages,
   actionlint: "actionlint",
   bun: "bun",
+  helm: "kubernetes-helm",
   weed: "seaweedfs=4.18",
   "python-redis-7": "redis-py=7.4",
 };
 
 /** Those that the tests of the gate use. */
-export const corePrograms: readonly string[] = ["redis-server-8.8", "valkey-server", "actionlint", "bun"];
+export const corePrograms: readonly string[] = ["redis-server-8.8", "valkey-server", "actionlint", "bun", "helm"];
 
 /** The name of a package's program in its folder `bin`. That of a Python library is the interpreter that has it. */
 function fileOf(package_: string): string {
   const name = package_.split("=")[0]!;
-  return name.endsWith("-py") ? "python" : name === "seaweedfs" ? "weed" : name;
+  return name.endsWith("-py") ? "python" : name === "seaweedfs" ? "weed" : name.replace("kubernetes-", "");
 }
 
 if (import.meta.main) {

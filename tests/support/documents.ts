@@ -23,6 +23,8 @@ import clientsFrameworks from "../../docs/clients/frameworks.md" with { type: "t
 import clientsFeatures from "../../docs/clients/features.md" with { type: "text" };
 import clientsEmbedding from "../../docs/clients/embedding.md" with { type: "text" };
 import operateInstall from "../../docs/operate/install.md" with { type: "text" };
+import operateKubernetes from "../../docs/operate/kubernetes.md" with { type: "text" };
+import operateAlerts from "../../docs/operate/alerts.md" with { type: "text" };
 import operateSizing from "../../docs/operate/sizing.md" with { type: "text" };
 import deploymentsWorkers from "../../docs/deployments/workers.md" with { type: "text" };
 import operateSecurity from "../../docs/operate/security.md" with { type: "text" };
@@ -102,6 +104,8 @@ export const documents: Readonly<Record<string, string>> = {
   "docs/clients/features.md": clientsFeatures,
   "docs/clients/embedding.md": clientsEmbedding,
   "docs/operate/install.md": operateInstall,
+  "docs/operate/kubernetes.md": operateKubernetes,
+  "docs/operate/alerts.md": operateAlerts,
   "docs/operate/sizing.md": operateSizing,
   "docs/deployments/workers.md": deploymentsWorkers,
   "docs/operate/security.md": operateSecurity,

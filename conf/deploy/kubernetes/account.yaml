@@ -1,3 +1,4 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # A pod that stops reads its StatefulSet and namespace, to tell a restart from its removal. It may do nothing else.
 apiVersion: v1
 kind: ServiceAccount

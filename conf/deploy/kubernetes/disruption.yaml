@@ -1,3 +1,4 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # Evicts one pod at a time, so that two of the three replicas of every key stay available.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,3 +1,4 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # Restricts each port:
 #   peers    only nodes, because the port gives access to all data
 #   clients  pods with the label dynomite-client: "true", in this namespace or in one with the same label

@@ -1,5 +1,6 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # The first three pods become three racks; additional pods take a share of the keys. Needs Kubernetes 1.30 or newer,
-# and the Secret dynomite-db with the keys secret, password and token: see docs/operate/install.md.
+# and the Secret dynomite-db with the keys secret, password and token: see docs/operate/kubernetes.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -47,7 +48,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: dynomite-db }
       containers:
         - name: dynomite
-          image: registry.invalid/dynomite:0.8.0 # Replace it with your image.
+          image: registry.invalid/dynomite:0.8.0
           env:
             - name: POD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

@@ -1,3 +1,4 @@
+# Generated from conf/deploy/chart by `deno task manifests`. In your copy, set the name of your image.
 # Headless: gives each pod a name, such as dynomite-db-0.dynomite-db-nodes, by which nodes connect to each other. Pods that
 # aren't ready have one too, because a node connects to the others before it is ready.
 apiVersion: v1

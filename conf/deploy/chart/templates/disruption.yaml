@@ -1,0 +1,10 @@
+# Evicts one pod at a time, so that two of the three replicas of every key stay available.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .Release.Name }}
+  labels: { app.kubernetes.io/name: {{ .Release.Name }} }
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: {{ .Release.Name }} }
