@@ -44,7 +44,7 @@ async function moveAndFollow(nodes: readonly TestNode[], options: RedisOptions):
 testWith(["redis-server"], "after a cut-over to two shards, Redis follows without a resync", async () => {
   await using stack = new AsyncDisposableStack();
   const nodes = await startCluster(
-    ["a", "b"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token] }))),
+    ["a", "b"].flatMap((rack) => [0, 2 ** 31].map((token) => ({ rack, tokens: [token], settings: {} }))),
   );
   for (const node of nodes) stack.use(node);
   await moveAndFollow(nodes, {});

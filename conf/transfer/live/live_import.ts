@@ -5,7 +5,6 @@ import { amount, bytes } from "../../../core/lib/amounts.ts";
 import { sleep } from "../../../core/system/clock.ts";
 import type { Client } from "../../../protocols/redis/wire/client/client.ts";
 import { Connection } from "../../../protocols/redis/wire/client/connection.ts";
-import { elementsOf, textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import { checkClock } from "../clocks.ts";
 import { type Job, refuseIndexes } from "../job.ts";
 import { sum } from "../keys.ts";
