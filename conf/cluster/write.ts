@@ -1,7 +1,7 @@
 /** Writes the configuration files of a cluster to a folder. */
 import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
-import { createFolder, syncFolderOf } from "../../core/backup/local_files.ts";
+import { createFolder, denoFileSystem } from "../../core/system/deno_file_system.ts";
 import { messageOf } from "../../core/system/logger.ts";
 import { ConfError } from "../options/conf_error.ts";
 import { findOption } from "../options/schema.ts";
@@ -27,7 +27,7 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
   const nodes = request.hasTls ? planned.map(withCertificate) : planned;
   const certificates = request.hasTls ? await createCertificates(nodes) : {};
   try {
-    await createFolder(folder);
+    createFolder(folder);
     for (const name of [...nodes.map(fileNameOf), ...Object.keys(certificates)]) {
       const path = `${folder}/${name}`;
       if (exists(path)) {
@@ -39,7 +39,7 @@ export async function writeCluster(request: ClusterRequest, folder: string): Pro
     for (const [name, text] of Object.entries(certificates)) await create(name, text, name.endsWith(".key"));
     const hasSecret = settings.some(({ key }) => findOption(key)?.[1].secret);
     for (const { name, text } of clusterFiles(nodes)) await create(name, text, hasSecret);
-    await syncFolderOf(`${folder}/`);
+    denoFileSystem.flushFolder(folder);
     return nodes.map((node) => ({ ...node, path: `${folder}/${fileNameOf(node)}` }));
   } catch (error) {
     if (error instanceof ClusterError) throw error;

@@ -132,7 +132,7 @@ export const options = {
     }),
     backlog: scalar("backlog", integer(1, 65535), { default: "512", zeroIsUnset: true }),
     maxRequestBytes: scalar("max_request_bytes", byteSize(1024, 512 * 1024 ** 2), { default: "64mb" }),
-    maxItemBytes: scalar("max_item_bytes", byteSize(1024, 512 * 1024 ** 2), { default: "1mb" }),
+    maxItemBytes: scalar("max_item_bytes", byteSize(1024, 512 * 1024 ** 2), { default: "1mb", isLater: true }),
     bufferBudgetBytes: scalar("buffer_budget", autoOr(byteSize(1024 ** 2, 1024 ** 4)), { default: "auto" }),
     maxClientPending: scalar("max_client_pending", integer(1, 1048576), { default: "4096" }),
     coalesceRequests: scalar("coalesce_requests", boolean, { default: "false" }),

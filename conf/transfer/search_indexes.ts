@@ -4,7 +4,7 @@ import { sourceReply } from "../../core/backup/backup_source.ts";
 import { describeKey, TransferError } from "../../core/backup/errors.ts";
 import type { SavedSearch } from "../../core/backup/saved_search.ts";
 import { decodeLatin1, encodeLatin1 } from "../../core/lib/bytes.ts";
-import { isCreation } from "../../protocols/redis/protocol/definitions/index_commands.ts";
+import { isCreation } from "../../protocols/redis/commands/index_commands.ts";
 import type { Client } from "../../protocols/redis/wire/client/client.ts";
 import { elementsOf, ErrorReply, type Reply, textOf } from "../../protocols/redis/wire/client/resp.ts";
 import type { Job } from "./job.ts";

@@ -1,6 +1,6 @@
 /** The local files of transfers. */
-import { mkdir } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { dirname } from "node:path";
+import { denoFileSystem } from "../system/deno_file_system.ts";
 import { tryLock } from "../system/file_lock.ts";
 import { messageOf } from "../system/logger.ts";
 import { TransferError } from "./errors.ts";
@@ -8,19 +8,6 @@ import { TransferError } from "./errors.ts";
 /** For `catch`: ignores that a file doesn't exist. */
 export function unlessMissing(error: unknown): undefined {
   if (!(error instanceof Deno.errors.NotFound)) throw error;
-}
-
-export async function syncFolderOf(path: string): Promise<void> {
-  if (Deno.build.os === "windows") return;
-  using folder = await Deno.open(path.replace(/[^/]*$/, "") || ".");
-  await folder.sync();
-}
-
-/** Creates a folder and its parents, so that they survive a power failure. */
-export async function createFolder(path: string, mode?: number): Promise<void> {
-  const first = await mkdir(resolve(path), { recursive: true, mode });
-  if (first === undefined) return;
-  for (let folder = resolve(path); folder.length >= first.length; folder = dirname(folder)) await syncFolderOf(folder);
 }
 
 /** Lets `write` fill and fsync `PATH.partial`, and renames that file to `path`. */
@@ -34,7 +21,7 @@ export async function replaceFile<T>(path: string, write: (file: Deno.FsFile) =>
     await file.truncate();
     const result = await write(file);
     await Deno.rename(partial, path);
-    await syncFolderOf(path);
+    denoFileSystem.flushFolder(dirname(path));
     return result;
   } catch (error) {
     await Deno.remove(partial).catch(() => {});

@@ -1,4 +1,5 @@
-import { statfsSync } from "node:fs";
+import { mkdirSync, statfsSync } from "node:fs";
+import { dirname, resolve } from "node:path";
 import { tryLock } from "./file_lock.ts";
 import type { FileStatus, FileSystem, OpenFile, OpenMode } from "./file_system.ts";
 import { pageCacheId } from "./deno_page_cache.ts";
@@ -159,5 +160,14 @@ class DenoFile implements OpenFile {
   }
   [Symbol.dispose](): void {
     this.#file[Symbol.dispose]();
+  }
+}
+
+/** Creates a folder and its parents, so that they survive a power failure. */
+export function createFolder(path: string, mode?: number): void {
+  const first = mkdirSync(resolve(path), { recursive: true, mode });
+  if (first === undefined) return;
+  for (let folder = resolve(path); folder.length >= first.length; folder = dirname(folder)) {
+    denoFileSystem.flushFolder(dirname(folder));
   }
 }

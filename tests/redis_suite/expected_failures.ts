@@ -257,7 +257,7 @@ export const expectedFailures: readonly ExpectedFailures[] = [
     },
   },
   {
-    reason: "`CLIENT PAUSE` concerns the clients of one node, so the primary still removes expired keys",
+    reason: "`CLIENT PAUSE` holds only clients, so the primary still removes expired keys",
     neverRun: true,
     tests: {
       "unit/pause": [

@@ -16,7 +16,7 @@ import { anchorsOf, blocksOf, documents, examplesOf, linksOf, programArguments }
 /** Programs in console blocks; tests/integration/readme_test.ts runs them. */
 const runPrograms = ["npx", "deno", "redis-cli", "curl", "cat", "kill", "printf"];
 /** Programs in `sh` blocks that change the system. The files they name are tested in tests/unit/deploy. */
-const otherPrograms = ["export", "docker", "kubectl", "install", "systemctl", "git"];
+const otherPrograms = ["export", "docker", "kubectl", "helm", "install", "systemctl", "git"];
 
 const tasks = Object.keys(denoJson.tasks);
 const all = Object.values(documents).join("\n");

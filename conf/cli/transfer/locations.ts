@@ -3,7 +3,7 @@ import { scratchFolder, sizeOfLocal } from "../../../core/backup/scratch.ts";
 import { Identities, isEncrypted, needsKey, Recipients } from "../../../core/backup/age.ts";
 import { type ArchiveKeys, EncryptedStore } from "../../../core/backup/archive/encrypted_store.ts";
 import { TransferError } from "../../../core/backup/errors.ts";
-import { createFolder } from "../../../core/backup/local_files.ts";
+import { createFolder } from "../../../core/system/deno_file_system.ts";
 import { findCredentials } from "../../../core/backup/stores/credential_sources.ts";
 import { FolderStore } from "../../../core/backup/stores/folder_store.ts";
 import { locateS3 } from "../../../core/backup/stores/s3_location.ts";
@@ -126,7 +126,7 @@ export async function openStore(
   if (path === "-" || (await Deno.stat(path).catch(() => undefined))?.isDirectory === false) {
     throw new TransferError(`${path}: expected the folder or s3:// prefix of a continuous backup, got a file`);
   }
-  if (isForAgent) await createFolder(path, 0o700);
+  if (isForAgent) createFolder(path, 0o700);
   const identity = await Deno.realPath(path).catch((error) => {
     throw new TransferError(`can't read ${path}: ${describeReadError(error)}`);
   });

@@ -14,7 +14,7 @@ import { clusterOptionsOf, type SourceReply } from "../../../core/backup/backup_
 import { savedRulesOf } from "../../../core/backup/saved_rules.ts";
 import { backupFaults } from "../../../core/contracts/backup.ts";
 import { encode } from "../../../core/lib/bytes.ts";
-import { creationsOf } from "../protocol/definitions/index_commands.ts";
+import { creationsOf } from "../commands/index_commands.ts";
 import type { Call } from "./call.ts";
 
 export function backup({ args, node, client, out }: Call): void {

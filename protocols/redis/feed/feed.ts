@@ -220,7 +220,7 @@ export class Feed {
 
   async #stream(): Promise<never> {
     this.#enter("streaming");
-    for (let sentAt = -Infinity;; await this.#awaitReader()) {
+    for (let sentAt = this.reader.hasKeys ? -Infinity : 0;; await this.#awaitReader()) {
       while (this.#end - this.#start > this.#unsentBytes + BACKLOG_BYTES) this.#start += this.#backlog.shift()!.length;
       if (this.#unsent.length > 0) {
         this.#unsentBytes -= this.#unsent[0]!.length;

@@ -23,7 +23,7 @@ import { Packed, PackedReader } from "../effects/message_pack.ts";
 import { Needs, ScriptRun } from "../effects/needs.ts";
 import { type RecordedScript, ScriptWriter, UNRECORDED } from "../effects/recorded_script.ts";
 import { hasValidKeys, type Script } from "../effects/scripts.ts";
-import { recorders } from "../protocol/definitions/index_commands.ts";
+import { recorders } from "../commands/index_commands.ts";
 import { commandOf, resolvedRequest } from "../wire/build_request.ts";
 import { hasCaller } from "../wire/caller_codec.ts";
 import { CommandWriter } from "../wire/command_writer.ts";

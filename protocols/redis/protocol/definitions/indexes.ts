@@ -6,7 +6,7 @@ import type { DefinitionHost } from "../../../../core/contracts/cluster_state.ts
 import { labelOf } from "../../../../core/contracts/users.ts";
 import { ReplyKind } from "../../../../core/pipeline/reply.ts";
 import type { Datastore } from "./datastore.ts";
-import { ALIAS, DICTIONARY, INDEX, isCreation, withInitialScan, type Words } from "./index_commands.ts";
+import { ALIAS, DICTIONARY, INDEX, isCreation, withInitialScan, type Words } from "../../commands/index_commands.ts";
 
 /** The note for a deletion that was applied. */
 const DELETED = "";

@@ -361,6 +361,7 @@ const ours: readonly Row[] = [
     valid: [["1024", "1kb"], own("64mb"), ["16MB", "16mb"], ["1000000", "1000000"]],
     invalid: ["1023", "513mb", "64m", "-1", "''", "mb"],
   },
+  { key: "max_item_bytes", default: "1mb", valid: [own("4mb")], invalid: ["1023", "513mb", "''"] },
   {
     key: "buffer_budget",
     default: "auto",

@@ -4,11 +4,7 @@ import { decodeLatin1, encode } from "../../../../../../core/lib/bytes.ts";
 import { Reply } from "../../../../../../core/pipeline/reply.ts";
 import { CommandTable } from "../../../../../../protocols/redis/commands/command_table.ts";
 import { Datastore } from "../../../../../../protocols/redis/protocol/definitions/datastore.ts";
-import {
-  deletesDocuments,
-  prefixesOf,
-  recorders,
-} from "../../../../../../protocols/redis/protocol/definitions/index_commands.ts";
+import { deletesDocuments, prefixesOf, recorders } from "../../../../../../protocols/redis/commands/index_commands.ts";
 import { Indexes } from "../../../../../../protocols/redis/protocol/definitions/indexes.ts";
 import { RecordingLogger } from "../../../../../support/recording_logger.ts";
 

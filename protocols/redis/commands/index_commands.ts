@@ -6,7 +6,7 @@
  *     alias         the name of its index
  *     dictionary    JSON: its words
  */
-import type { DefinitionHost } from "../../../../core/contracts/cluster_state.ts";
+import type { DefinitionHost } from "../../../core/contracts/cluster_state.ts";
 
 export type Words = readonly string[];
 export type Store = Pick<DefinitionHost, "valuesOf" | "put">;
