@@ -203,6 +203,7 @@ testWith(["memcached"], "the right to recache an item is taken in all servers, a
   const servers = await startServers(stack, [1, 1, 1]);
   const [{ port }] = await start(stack, servers) as [TestNode];
   await call(port, "ms stale 1\r\nx\r\nmd stale I\r\nms ending 1 T100\r\nx\r\n");
+  await call(port, "ms unread 1\r\nx\r\nmd unread I\r\n");
   const granted = await call(port, "mg new N300\r\nmg permanent N0\r\nmg stale\r\nmg ending R200\r\n");
   assertEquals(granted, ["HD W\r\n", "HD W\r\n", "HD X W\r\n", "HD W\r\n"]);
   await call(port, "set last 0 0 1\r\nx\r\n");
@@ -210,12 +211,13 @@ testWith(["memcached"], "the right to recache an item is taken in all servers, a
   await servers[2]![0]!.stop();
   servers[2]![0] = stack.use(await startMemcached({ port: servers[2]![0]!.port }));
   const isCopied = async () =>
-    (await call(servers[2]![0]!.port, "get new permanent ending last\r\nme stale\r\n")).join();
-  await until("the items are copied", async () => (await isCopied()).match(/VALUE|ME /g)?.length === 5, 30_000);
+    (await call(servers[2]![0]!.port, "get new permanent ending last\r\nme stale\r\nme unread\r\n")).join();
+  await until("the items are copied", async () => (await isCopied()).match(/VALUE|ME /g)?.length === 6, 30_000);
   for (const [server] of servers) {
     const replies = await call(server!.port, "mg new\r\nmg permanent t\r\nmg stale\r\nmg ending R200\r\n");
     assertEquals(replies, ["HD Z\r\n", "HD t-1 Z\r\n", "HD Z X\r\n", "HD Z\r\n"]);
   }
+  assertEquals(await call(port, "mg unread\r\n"), ["HD X W\r\n"]);
 });
 
 testWith(["memcached"], "ms with an outdated CAS value leaves a stale item in all servers", async () => {

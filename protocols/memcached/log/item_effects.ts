@@ -68,8 +68,8 @@ export function needsBase64(key: string): boolean {
 }
 
 /** Encodes the `mg` request that reads an item without using it. */
-export function itemRequest(key: string): Uint8Array {
-  return metaRequest("mg", key, ["f", "t", "v", "u"]);
+export function itemRequest(key: string, ...more: string[]): Uint8Array {
+  return metaRequest("mg", key, ["f", "t", "v", "u", ...more]);
 }
 /** Reads the reply to `itemRequest`; undefined for a miss. The value is borrowed. */
 export function itemIn({ bytes, start, end }: ByteRange, nowMs: number): Item | undefined {

@@ -174,9 +174,13 @@ export class ServerLink {
   }
   /** `found` is called if the item exists. Its value is borrowed. */
   readItem(key: string, found: (item: Item) => void): void {
-    this.send(itemRequest(key), (reply) => {
+    this.send(itemRequest(key, "c"), (reply) => {
       const item = reply && itemIn(reply, this.#parts.clock.wall());
-      if (item !== undefined) found(item);
+      if (item === undefined) return;
+      const [, cas] = / c(\d+) .*W/.exec(lineOf(reply!)) ?? [];
+      found(item);
+      // Reading a stale item wins the right to recache it, which a client must get.
+      if (cas !== undefined) this.send(metaRequest("md", key, ["I", `C${cas}`]));
     });
   }
 }
