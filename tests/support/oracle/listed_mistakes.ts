@@ -64,7 +64,6 @@ export const LISTED: Readonly<Record<string, readonly Args[]>> = {
       "client|list": "TYPE x",
       "client|no-evict": "x",
       "client|no-touch": "x",
-      "client|pause": "x; -1",
       "client|reply": "x",
       "client|setinfo": "x x",
       "client|setname": "\n",
@@ -117,5 +116,6 @@ export const CANNOT_FAIL: Readonly<Record<string, string>> = {
     "the node answers it without the datastore, and Redis 7.0 has no reply to compare with",
     `cluster|* dyno_backup dyno_config:conn_consistency dyno_snapshot hotkeys|start script|show sentinel|* waitaof`,
   ),
+  ...reason("a cluster refuses it in a transaction, which one engine doesn't", "client|pause"),
   ...reason("turns the connection into that of a replica", "psync replconf"),
 };
