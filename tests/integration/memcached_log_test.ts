@@ -204,7 +204,7 @@ testWith(["memcached"], "the right to recache an item is taken in all servers, a
   const [{ port }] = await start(stack, servers) as [TestNode];
   await call(port, "ms stale 1\r\nx\r\nmd stale I\r\nms ending 1 T100\r\nx\r\n");
   await call(port, "ms unread 1\r\nx\r\nmd unread I\r\n");
-  const granted = await call(port, "mg new N300\r\nmg permanent N0\r\nmg stale\r\nmg ending R200\r\n");
+  const granted = await call(port, "mg new N300\r\nmg permanent N0\r\nmg stale R30\r\nmg ending R200\r\n");
   assertEquals(granted, ["HD W\r\n", "HD W\r\n", "HD X W\r\n", "HD W\r\n"]);
   await call(port, "set last 0 0 1\r\nx\r\n");
   await untilEqual(servers, ["last"], "the reads");

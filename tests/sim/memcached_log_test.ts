@@ -30,7 +30,7 @@ function itemsAt(cluster: SimCluster, node: number, keys = KEYS): unknown[] {
   return keys.map((key) =>
     items.load(encodeLatin1(key)) === 0
       ? undefined
-      : [decodeLatin1(items.value), items.flags, items.cas, items.expiresAt, items.marks & 3]
+      : [decodeLatin1(items.value), items.flags, items.cas, items.expiresAt, items.marks & 1]
   );
 }
 
@@ -197,7 +197,7 @@ Deno.test("Memcached: a restart of all nodes keeps the writes that the first one
 Deno.test("Memcached: only one client may recache an item, also if the primary fails", async () => {
   await using cluster = await start(racks(3));
   await call(cluster, 0, "ms stale 1\r\nx\r\nmd stale I\r\nms ending 1 T100\r\nx\r\n");
-  const reads = "mg new N300\r\nmg permanent N0 t\r\nmg stale\r\nmg ending R200\r\n";
+  const reads = "mg new N300\r\nmg permanent N0 t\r\nmg stale R30\r\nmg ending R200\r\n";
   assertEquals(await call(cluster, 0, reads), ["HD W", "HD t-1 W", "HD X W", "HD W"]);
   for (const node of [0, 1, 2]) {
     await cluster.crash(node);

@@ -29,13 +29,11 @@ import { isError, startsWith } from "../reply_parser.ts";
 import { existsCommand, existsReply, internalError, keyOfExistsCommand, OK, RequestReader } from "./commands.ts";
 import { copyOf, deletionOf, type Item, readEffect } from "./item_effects.ts";
 import {
-  claimOf,
   comparesCas,
   effectsOf,
   flushEffect,
   flushTimeOf,
   hasFlag,
-  hasWon,
   mayCreate,
   mayHaveCondition,
 } from "./write_effects.ts";
@@ -124,7 +122,7 @@ class ItemReplica extends EngineReplica {
       const refusal = engine.guard?.refusalOf(request);
       if (refusal !== undefined) return this.#refuse(`SERVER_ERROR ${refusal}`);
       engine.guard?.enter(request, command.sender ?? "");
-      if (request.command.access !== Access.Write) return this.#read(request);
+      if (request.command.access !== Access.Write) return this.#run(request);
       if (request.command === rewriteCommand) return this.#rewrite(request);
       if (request.command.name !== "flush_all") return this.#write(request, now);
       const time = flushTimeOf(request, now);
@@ -138,11 +136,6 @@ class ItemReplica extends EngineReplica {
       }
       return internalError(error);
     }
-  }
-  #read(request: Request): Reply {
-    const reply = this.#run(request);
-    if (request.command.name === "mg" && hasWon(reply)) this.#effects.add(claimOf(request.arg(1)));
-    return reply;
   }
   #write(write: Request, now: number): Reply {
     const { engine, engine: { items, random }, executor } = this.#host;

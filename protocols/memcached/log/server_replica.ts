@@ -31,12 +31,10 @@ import type { KeyScans } from "./key_scans.ts";
 import { isOwnKey, OWN_KEYS } from "./own_items.ts";
 import type { ServerLink } from "./server_link.ts";
 import {
-  claimOf,
   comparesCas,
   effectsOf,
   flushEffect,
   flushTimeOf,
-  hasWon,
   mayCreate,
   mayHaveCondition,
   staleUnless,
@@ -113,7 +111,6 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     const { name, access } = request.command;
     const write = access === Access.Write ? request.copy() : undefined;
     const shard = write && this.#willChange(write);
-    const readKey = write === undefined && name === "mg" ? request.arg(1).slice() : undefined;
     let existed = false;
     if (write !== undefined && mayCreate(write)) link.exists(decodeLatin1(write.arg(1)), (is) => existed = is === true);
     const { logsConditionsOf } = this.#range;
@@ -133,7 +130,7 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
         if (write !== undefined) {
           const outcome = { reply, existed, isStale, cas: 0, evictsSilently: true, logsCondition, before };
           effects = EffectList.of(effectsOf(write, outcome));
-        } else if (readKey !== undefined && hasWon(reply)) effects = EffectList.of([claimOf(readKey)]);
+        }
         reply = mask.toClient(name, reply);
       } catch (error) {
         const refusal = this.#replyFor(error);

@@ -96,14 +96,17 @@ export function mayHaveCondition({ command: { name } }: Request): boolean {
 }
 
 /** True if the reply to `mg` grants the right to recache the item. */
-export function hasWon({ bytes, start, end, kind }: Reply): boolean {
+function hasWon({ bytes, start, end, kind }: Reply): boolean {
   for (let i = start; i < end && bytes[i] !== CR; i++) {
     if (bytes[i] === SPACE && bytes[i + 1] === LETTER_W) return kind !== ReplyKind.Error;
   }
   return false;
 }
-/** The effect of such a request for an existing item, even if it is a read. */
-export function claimOf(key: Uint8Array): Effect {
+/**
+ * The effect of such a write for an existing item. A read has none: it runs again after a failover, and would find the
+ * right taken, so that no client would refresh the item.
+ */
+function claimOf(key: Uint8Array): Effect {
   return effectOf(EffectKind.Exact, decodeLatin1(key), 0, ...claimRequests(decodeLatin1(key)));
 }
 
