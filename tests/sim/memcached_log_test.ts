@@ -194,7 +194,7 @@ Deno.test("Memcached: a restart of all nodes keeps the writes that the first one
   assertEquals(cluster.logger.lines.filter((line) => line.includes("bypasses the log")), []);
 });
 
-Deno.test("Memcached: only one client may recache an item, also if the primary fails", async () => {
+Deno.test("Memcached: the right to recache that a write has won survives a failover", async () => {
   await using cluster = await start(racks(3));
   await call(cluster, 0, "ms stale 1\r\nx\r\nmd stale I\r\nms ending 1 T100\r\nx\r\n");
   const reads = "mg new N300\r\nmg permanent N0 t\r\nmg stale R30\r\nmg ending R200\r\n";

@@ -13,7 +13,7 @@ import type { Endpoint } from "../../../protocols/redis/wire/client/endpoint.ts"
 import { textOf } from "../../../protocols/redis/wire/client/resp.ts";
 import type { Job } from "../job.ts";
 import type { Importer } from "./importer.ts";
-import type { SourceServer } from "./servers.ts";
+import { hasFailedOver, type SourceServer } from "./servers.ts";
 
 const PAUSE_MS = 10_000;
 /** The fence of a server that refuses CONFIG. */
@@ -21,6 +21,8 @@ const ENDLESS_PAUSE_MS = 100 * 365 * 86_400_000;
 const UNMET_REPLICAS = 1_000_000;
 const LINK_MS_MAX = 10_000;
 const POLL_MS = 50;
+const FENCED = "refuses writes until it restarts, or CONFIG SET min-replicas-to-write 0";
+const PAUSED = "holds writes until it restarts, or CLIENT UNPAUSE";
 
 export interface CutOver {
   /** The node that the source replicates afterwards. */
@@ -58,8 +60,9 @@ export async function cutOver(
   );
   const catchUp = async () => {
     await Promise.all(importers.map((importer) => importer.catchUp()));
-    if (Object.keys(state!.saved.failures).length + (comparison?.different ?? 0) === 0) return;
-    throw new TransferError("some keys differ or weren't imported; without --cut-over, the import lists them");
+    const incomplete = writer.counts.withoutFieldExpiry + writer.counts.withoutStreamState;
+    if (Object.keys(state!.saved.failures).length + incomplete + (comparison?.different ?? 0) === 0) return;
+    throw new TransferError("some keys differ or weren't imported whole; without --cut-over, the import reports them");
   };
   await catchUp();
   const since = performance.now();
@@ -69,6 +72,9 @@ export async function cutOver(
     await catchUp();
     for (const source of sources) if (await fence(source)) fenced.push(source);
     await catchUp();
+    for (const [i, { name }] of sources.entries()) {
+      if (await hasFailedOver(servers[i]!, name)) throw new TransferError(`${name} is no longer the master; try again`);
+    }
     // Otherwise the cluster's writes would come back through the source.
     for (const importer of importers) importer.stop?.();
     if (node !== undefined) await follow(sources[0]!, node, writer.client);
@@ -83,13 +89,10 @@ export async function cutOver(
   for (const source of sources) {
     const refusesWrites = node !== undefined || fenced.includes(source);
     if (refusesWrites) await source.call([...node === undefined ? [] : [setReplicas(0)], ["CLIENT", "UNPAUSE"]]);
-    const state = node !== undefined ? await describeLink(source) : refusesWrites ? FENCED : PAUSED;
-    progress.print(`${source.name} ${state}`);
+    const outcome = node !== undefined ? await describeLink(source) : refusesWrites ? FENCED : PAUSED;
+    progress.print(`${source.name} ${outcome}`);
   }
 }
-
-const FENCED = "refuses writes until it restarts, or CONFIG SET min-replicas-to-write 0";
-const PAUSED = "holds writes until it restarts, or CLIENT UNPAUSE";
 
 /** Returns false if the server only holds writes, instead of refusing them. */
 async function fence(source: Connection): Promise<boolean> {

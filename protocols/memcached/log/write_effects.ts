@@ -9,7 +9,7 @@
  *     incr, decr, append, touch  success      the same
  *     gat 60 a b                              touch a 60, touch b 60
  *     ma k N0 J5, mg k N30       created      ms
- *     mg                         flag W       mg k R, which takes that right at the other replicas, too
+ *     mg k R30                   flag W       mg k R, which takes that right at the other replicas, too
  *     delete                     any          md: a server can have evicted a key that other replicas still have
  *     any other                  a miss       md, for the replicas of this log only, and for the same reason
  *
