@@ -2,9 +2,11 @@
 import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import type { EmbeddedDataStore } from "../../core/storage/embedded/mod.ts";
+import { SeededRandom } from "../../core/system/random.ts";
 import { startRoles, timeOf } from "../support/ordered_cluster.ts";
 import type { Args } from "../support/resp_client.ts";
-import { SimCluster } from "../support/sim_cluster.ts";
+import { racks, SimCluster } from "../support/sim_cluster.ts";
+import { SimRedis } from "../support/sim_redis.ts";
 
 function start(hasRedis: boolean, level: Consistency = Consistency.Quorum) {
   return startRoles(
@@ -112,5 +114,31 @@ for (const [limitMs, ...command] of [[1000, "lrange", "k", 0, 9], [2500, "hgetal
     const client = await cluster.connect(node);
     const ms = await timeOf(cluster, async () => assertEquals((await client.pipeline([command]))[0]!.type, "*"));
     assert(ms < limitMs, `${ms} ms`);
+  });
+}
+
+for (const [name, ms] of [["dump", 3000], ["dump", 12_000], ["restore", 12_000]] as const) {
+  Deno.test(`A resync ends although each ${name} of a huge hash takes a server ${ms} ms`, async () => {
+    const options = { delayMs: 1, splitsOnceIn: 1000, hasRedis: true, heapLimitBytes: 8_000_000 };
+    await using cluster = await SimCluster.start(racks(3), options);
+    await cluster.ready();
+    const random = new SeededRandom(1);
+    const noise = () => Array.from({ length: 1000 }, () => random.below(2 ** 30).toString(36)).join("");
+    await (await cluster.connect(0)).pipeline(Array.from({ length: 300 }, (_, i) => ["HSET", "h", i, noise()]));
+    await cluster.clock.run(30_000);
+    const slow = { name, key: "h", ms, runs: 0 };
+    await cluster.crash(2);
+    cluster.servers[2]!.stop();
+    cluster.servers[2] = new SimRedis(cluster.network, cluster.clock, { host: "127.0.0.3", port: 6379 });
+    for (const server of cluster.servers) server.slow = slow;
+    await cluster.restart(2);
+    await cluster.clock.until(
+      () => cluster.nodes[2]!.running.node.logs.status.replicas[0]?.log.canVote === true,
+      8 * ms,
+    );
+    for (const server of cluster.servers) server.slow = undefined;
+    assert(slow.runs > 0);
+    await cluster.clock.run(30_000);
+    assertEquals(await cluster.engines("HLEN", "h"), ["300", "300", "300"]);
   });
 }

@@ -70,7 +70,7 @@ export class SimRedis {
   #cpuMs = 0;
   #worksUntil = -Infinity;
   /** A command after which the server sends nothing for `ms`, and how often it has been received. */
-  slow: { readonly name: string; readonly ms: number; runs: number } | undefined;
+  slow: { readonly name: string; readonly key?: string; readonly ms: number; runs: number } | undefined;
   #busyUntil = -Infinity;
   readonly #clock: SimClock;
   /** What INFO reports. */
@@ -175,7 +175,8 @@ export class SimRedis {
           next = parser.parse(buffer, start, end);
           if (next < 0) break;
           if (parser.request.command.name === this.stallsAt) return;
-          if (parser.request.command.name === this.slow?.name) {
+          const isSlowKey = (key?: string) => key === undefined || decode(parser.request.arg(1)) === key;
+          if (parser.request.command.name === this.slow?.name && isSlowKey(this.slow.key)) {
             this.slow.runs++;
             this.#busyUntil = this.#clock.now() + this.slow.ms;
           }

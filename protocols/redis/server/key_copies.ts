@@ -82,14 +82,12 @@ export class KeyCopies {
     const { link, codec, transactions } = this.#parts;
     if (!link.isOpen) return copy.task.failed();
     const request = codec.copyRequest(copy.keys, copy.scan, count);
-    // DUMP takes a second for a large value. If that counted as a failure, each next primary would fail in the same
-    // way.
-    link.linearCalls++;
+    const end = link.copyCalls.begin();
     transactions.send(request, (reply) => {
-      link.linearCalls--;
+      end();
       this.#copied(copy, reply);
     }, () => {
-      link.linearCalls--;
+      end();
       copy.task.failed();
     });
   }

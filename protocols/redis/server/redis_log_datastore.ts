@@ -260,7 +260,8 @@ export class RedisLogDatastore implements LogDatastore, WriteLinkOwner {
     const slowCalls = this.#link.slowCalls + otherWork.slowCalls;
     // After 5 s, a server that is running a script replies BUSY on the other connections.
     if (slowCalls > 0 && this.#parts.clock.now() - heardAt() < HEARD_MS) return Infinity;
-    return patienceFor({ slowCalls, linearCalls: this.#link.linearCalls + otherWork.linearCalls }, timeoutMs);
+    const linearCalls = this.#link.linearCalls + otherWork.linearCalls;
+    return Math.max(patienceFor({ slowCalls, linearCalls }, timeoutMs), this.#link.copyCalls.patience);
   }
   async askCpuMs(): Promise<number | undefined> {
     return await this.#options.askCpuMs?.();

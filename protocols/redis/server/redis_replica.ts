@@ -80,7 +80,7 @@ import { runScript, type ScriptParts, type ScriptReplica } from "./script_calls.
 import type { ServerCursors } from "./server_cursors.ts";
 import { isDenied, reasonOf, refusalOf } from "./server_rights.ts";
 import type { ServerSyncs } from "./server_syncs.ts";
-import { followed, SlowCall } from "./slow_call.ts";
+import { asCopy, followed, SlowCall } from "./slow_call.ts";
 import { changesQuery, WatchedWrite, writesWatched } from "./watched_writes.ts";
 
 export interface RedisReplicaParts extends ScriptParts {
@@ -654,6 +654,7 @@ export class RedisReplica extends SequentialReplica implements ReplicaDatastore,
       link.out.length = start;
       return this.#skip(error, effects.keyNames() ?? [ANY_KEY], task);
     }
+    if (effects.byteCount > LARGE_BYTES) task = asCopy(link.copyCalls, task);
     const applying = new Applying(this, replyCount, work === undefined ? task : new SlowCall(link, task, work));
     applying.hasUncheckedValues = codec.writesUncheckedValues;
     effects.rewind();

@@ -1,5 +1,5 @@
 import type { ApplyTask, ExecuteTask } from "../../../core/effects/replica_datastore.ts";
-import type { ServerWork } from "../../../core/storage/server_work.ts";
+import type { CopyCalls, ServerWork } from "../../../core/storage/server_work.ts";
 
 /** Marks a call as slow, so that the server's silence doesn't count as a failure. */
 export class SlowCall<Task extends ApplyTask | ExecuteTask> {
@@ -34,6 +34,21 @@ export function followed(task: ExecuteTask, onEnd: (isAnswered: boolean) => void
     },
     failed() {
       onEnd(false);
+      task.failed();
+    },
+  };
+}
+
+/** Counts the task among the calls that store whole values. */
+export function asCopy(calls: CopyCalls, task: ApplyTask): ApplyTask {
+  const end = calls.begin();
+  return {
+    applied(isRefused) {
+      end();
+      task.applied(isRefused);
+    },
+    failed() {
+      end();
       task.failed();
     },
   };

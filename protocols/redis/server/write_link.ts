@@ -9,6 +9,7 @@
  *
  * The commands of a tick are sent at its end, preceded by a journal record that lists the keys they may change.
  */
+import { CopyCalls } from "../../../core/storage/server_work.ts";
 import type { Handshake, Protocol, TransactionCodec } from "../../../core/frontend/protocol.ts";
 import { assert, halt } from "../../../core/lib/assert.ts";
 import type { ByteWriter } from "../../../core/lib/bytes.ts";
@@ -99,6 +100,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
   /** See `ServerWork`. */
   slowCalls = 0;
   linearCalls = 0;
+  readonly copyCalls: CopyCalls;
   /** Settles when the server has reported the keys of the last watched script (script_calls.ts). */
   watchedScript: Promise<void> | undefined;
 
@@ -108,6 +110,7 @@ export class WriteLink implements UpstreamObserver, Flushable {
     this.#owner = owner;
     this.#transactions = transactions;
     this.#stats = stats;
+    this.copyCalls = new CopyCalls(parts.clock);
     this.#batch = new RequestBatch(parts.backpressure.requests.memory);
     this.#record = new RequestBatch(parts.backpressure.requests.memory);
     const framing: LinkFraming = this.#framing = {
