@@ -3,6 +3,7 @@ import { assert, assertEquals } from "@std/assert";
 import { Consistency } from "../../core/pipeline/consistency.ts";
 import { SeededRandom } from "../../core/system/random.ts";
 import { racks, SimCluster } from "../support/sim_cluster.ts";
+import type { SimRedis } from "../support/sim_redis.ts";
 import { simSeeds } from "../support/sim_seeds.ts";
 
 const conf = { readConsistency: Consistency.Quorum, writeConsistency: Consistency.Quorum };
@@ -56,5 +57,27 @@ for (const seed of simSeeds(3)) {
     }
     assertEquals(wrong, []);
     assert(done.length > 100, `only ${done.length} commands were acknowledged`);
+  });
+}
+
+for (const count of [1, 3]) {
+  Deno.test(`a shared counter keeps all increments if two datacenters of ${count} are killed early in a cut`, async () => {
+    const prepareRedis = ({ aof }: SimRedis) => void aof.settings.set("appendonly", "yes");
+    const options = { conf, hasRedis: true, prepareRedis, hasBacklogFiles: true, delayMs: 1, remoteDelayMs: 40 };
+    await using cluster = await SimCluster.start([...racks(count), ...racks(count, 1, "dc2")], options);
+    await cluster.ready();
+    await cluster.call(0, "SET", "n", 0);
+    await cluster.clock.run(1000);
+    const pairs = [...cluster.nodes.keys()].flatMap((a) => [...cluster.nodes.keys()].map((b) => [a, b] as const))
+      .filter(([a, b]) => a < count && b >= count);
+    for (const [a, b] of pairs) cluster.cut(a, b);
+    for (let i = 0; i < 10; i++) await cluster.call(i % 2 * count, "INCR", "n");
+    for (const { host } of cluster.nodes) host.crash();
+    for (const node of cluster.nodes.keys()) await cluster.crash(node);
+    for (const [a, b] of pairs) cluster.heal(a, b);
+    for (const node of cluster.nodes.keys()) await cluster.restart(node);
+    await cluster.ready();
+    await cluster.clock.run(5000);
+    assertEquals(await cluster.engines("GET", "n"), Array(2 * count).fill("10"));
   });
 }

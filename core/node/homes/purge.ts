@@ -142,5 +142,5 @@ async function dropEntries({ log }: LogReplica, end: number, pause: Pause): Prom
     if (count > 0) log.drop(Math.min(count, DROPPED_AT_ONCE));
     await pause(count > 0 ? 0 : PAUSE_MS);
   }
-  log.keeper?.forget();
+  log.eraseDropped();
 }

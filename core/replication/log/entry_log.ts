@@ -73,7 +73,10 @@ export class EntryLog {
   readonly #entries: EntryStore;
   readonly #files: BacklogFiles | undefined;
   /** True while new entries go to `#files` at once, because the datastore doesn't store them. */
-  #savesAll = false;
+  /**
+   * For a datastore that stores no entries: why the files get all of them. As a `precaution`, they aren't a backlog yet.
+   */
+  #savesAll: "backlog" | "precaution" | undefined;
   /** True after a write to `#files` has failed. The next drop tries again. */
   #hasFailed = false;
   /** True if entries of the backlog are missing here, for lack of room or through damage. */
@@ -413,11 +416,17 @@ export class EntryLog {
   }
   /** True if the log keeps anything for other datacenters, apart from the entries in memory. */
   get hasBacklog(): boolean {
-    return this.oldest < this.after || this.#lacksEntries || this.#files?.isEmpty === false;
+    const hasFiles = this.#files?.isEmpty === false && this.#savesAll !== "precaution";
+    return this.oldest < this.after || this.#lacksEntries || hasFiles;
+  }
+  /** Writes the files again, without the dropped entries. Only without `hasBacklog`. */
+  protected rewriteFiles(base: LogBase): void {
+    this.#files?.release(Infinity);
+    this.saveAll(base);
   }
   /** To be called every heartbeat interval. Frees the backlog when the other datacenters have all of it. */
   protected maintainBacklog(base: LogBase): void {
-    if (!this.hasBacklog) return;
+    if (!this.hasBacklog) return this.#files?.sync();
     if (this.sharedWithOthers() >= this.after) this.#releaseShared();
     this.#skipDamaged();
     if (this.isUnsaved && this.oldest < this.after) this.#archive(base);
@@ -456,12 +465,14 @@ export class EntryLog {
     }
     return true;
   }
-  /** Starts or stops `saveAll`, for a datastore that stores no entries. */
-  protected set savesAll(isOn: boolean) {
-    this.#savesAll = isOn;
-    this.#hasFailed &&= isOn;
+  /**
+   * Starts or stops `saveAll`, for a datastore that stores no entries. With merged keys, it never stops: a cut is noticed
+   * only after its first writes, and a resync couldn't make up for them.
+   */
+  protected set isLacked(isLacked: boolean) {
+    this.#savesAll = isLacked ? "backlog" : this.#files?.isKept ? "precaution" : undefined;
+    this.#hasFailed &&= isLacked;
   }
-  /** Writes all entries to the files while another datacenter is behind. */
   protected saveAll(base: LogBase): void {
     if ((this.#savesAll && !this.#hasFailed) || this.#files?.next !== undefined) this.#save(this.end, base);
   }
@@ -484,7 +495,7 @@ export class EntryLog {
     this.clear(point.after, point.base);
     const segments = files?.load(point, point.after + entries.length) ?? [];
     this.#gapsEnd = segments.findLast(({ hasGaps }) => hasGaps)?.end ?? 0;
-    this.#savesAll = !storesEntries && segments.length > 0;
+    this.#savesAll = !storesEntries && segments.length > 0 ? "backlog" : undefined;
     // A replica without entries in memory would be sent those of its primary, in place of its own backlog.
     const kept = Math.max(segments.length - RELOADED_FILES, 1 + segments.findLastIndex(({ positions }) => positions));
     const reloaded = this.#savesAll && entries.length === 0 ? segments.splice(kept) : [];
