@@ -31,9 +31,9 @@ export interface CopyDigest {
 
 /**
  * Whether a node's replica can fetch a key from its primary again (verify/refetch.ts). It is `busy` while it or another
- * replica is catching up.
+ * replica is catching up. A primary is `settling` while it exchanges the key with other datacenters.
  */
-export type RefetchState = "primary" | "ready" | "busy" | "unable";
+export type RefetchState = "primary" | "settling" | "ready" | "busy" | "unable";
 
 /** Enough to list, measure and compare keys, and to repair them through a replication log. */
 export interface KeyCodec {

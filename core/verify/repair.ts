@@ -45,8 +45,9 @@ export class Repair {
     const log = logOf(name);
     try {
       if (log === undefined) return await this.#copy(name, copies);
-      const isFetched = values !== undefined && await refetch.run(name, copies, values, pause);
-      if (!isFetched) await repairThroughLog(name, log, logs);
+      if (values !== undefined && await refetch.run(name, copies, values, pause)) return undefined;
+      await repairThroughLog(name, log, logs);
+      if (values !== undefined) await refetch.settled(name, copies, values, pause);
     } catch (error) {
       if (!(error instanceof CopyError)) throw error;
       return error.message;

@@ -1,9 +1,8 @@
 /** Replicas that differ become equal without an operator. */
 import { assert, assertEquals, assertMatch } from "@std/assert";
 import { renderMetrics } from "../../core/admin/metrics.ts";
-import { nameOf } from "../../core/replication/log/entry_log.ts";
 import { testOrdered } from "../support/ordered_cluster.ts";
-import { racks, SimCluster } from "../support/sim_cluster.ts";
+import { racks, show, SimCluster } from "../support/sim_cluster.ts";
 
 const nodeOf = (cluster: SimCluster, index: number) => cluster.nodes[index]!.running.node;
 
@@ -116,24 +115,56 @@ testOrdered("a repair loses no write of either datacenter", async (start) => {
   assertEquals(await cluster.engines("GET", "n"), Array(5).fill("2000"));
 });
 
-Deno.test("conflicts beyond the limit are repaired, at a bounded rate", async () => {
-  await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], { delayMs: 1 });
-  await cluster.clock.run(3000);
-  const { autoRepair } = nodeOf(cluster, 0);
-  // A datacenter with room for its conflicts would sort the lists by itself.
-  for (const node of [0, 1]) {
-    const { conflicts } = nodeOf(cluster, node).logs.status.replicas[0]!.datacenters;
-    for (let i = 0; i < 100_000; i++) conflicts.settle(nameOf(0, `due${i}`), Infinity, 3_600_000);
-  }
-  const keys = Array.from({ length: 3000 }, (_, i) => `list${i}`);
-  cluster.cut(0, 1);
-  for (const node of [0, 1]) await (await cluster.connect(node)).pipeline(keys.map((key) => ["RPUSH", key, node]));
-  cluster.heal(0, 1);
+for (const fails of [false, true]) {
+  Deno.test(`each datacenter keeps the many sessions that the other has renewed${fails ? ", also through a failover" : ""}`, async () => {
+    // With this heap, a primary settles about 200 keys at a time.
+    const options = { delayMs: 1, remoteDelayMs: 40, hasDisks: true, heapLimitBytes: 800_000, splitsOnceIn: 1000 };
+    await using cluster = await SimCluster.start([...racks(3), ...racks(1, 1, "dc2")], options);
+    await cluster.ready();
+    const keys = Array.from({ length: 3000 }, (_, i) => `session${i}`);
+    const clients = [await cluster.connect(0), await cluster.connect(3)];
+    await clients[0]!.pipeline(keys.flatMap((key) => [["HSET", key, "user", 1], ["EXPIRE", key, 20]]));
+    await cluster.clock.run(2000);
+    for (const node of [0, 1, 2]) cluster.cut(node, 3);
+    for (const [side, client] of clients.entries()) {
+      const own = keys.filter((_, i) => i % 2 === side);
+      await client.pipeline(own.flatMap((key) => [["HSET", key, "seen", 2], ["EXPIRE", key, 3600]]));
+    }
+    await cluster.clock.run(25_000);
+    for (const node of [0, 1, 2]) cluster.heal(node, 3);
+    const [primary] = rolesOf(cluster);
+    const datacentersOf = (node: number) => nodeOf(cluster, node).logs.status.replicas[0]!.datacenters;
+    await cluster.clock.until(() => datacentersOf(primary).unsettledKeys > 1000, 30_000);
+    if (fails) {
+      await cluster.clock.run(1500);
+      assert(datacentersOf(primary).unsettledKeys > 500);
+      await cluster.crash(primary);
+      await cluster.clock.run(3000);
+      await cluster.restart(primary);
+    }
+    await cluster.clock.run(40_000);
+    for (const node of [1, 3]) {
+      const sizes = await (await cluster.connect(node)).pipeline(keys.map((key) => ["HLEN", key]));
+      assertEquals(keys.filter((_, i) => show(sizes[i]!) !== "2").length, 0);
+      assertEquals([datacentersOf(3).unsettledKeys, nodeOf(cluster, node).autoRepair.runs], [0, 0]);
+    }
+  });
+}
+
+Deno.test("a repair runs at a bounded rate", async () => {
+  await using cluster = await startWithRedis();
+  const [primary, follower] = rolesOf(cluster);
+  const keys = Array.from({ length: 3000 }, (_, i) => `key${i}`);
+  await cluster.call(0, "MSET", ...keys.flatMap((key) => [key, 1]));
+  await cluster.clock.run(100);
+  await cluster.engine(follower, "MSET", ...keys.flatMap((key) => [key, "2"]));
+  const { autoRepair } = nodeOf(cluster, primary);
+  autoRepair.request("a test");
   await cluster.clock.until(() => autoRepair.runs > 0, 30_000);
   const begunAt = cluster.clock.now();
   await cluster.clock.until(() => autoRepair.repairedKeys === keys.length, 60_000);
   assert(cluster.clock.now() - begunAt > 2 * keys.length);
-  assertEquals(await cluster.engines("LRANGE", keys.at(-1)!, "0", "-1"), ["[0 1]", "[0 1]"]);
+  assertEquals(await cluster.engines("GET", keys.at(-1)!), ["1", "1", "1"]);
 });
 
 testOrdered("concurrent SWAPDBs are followed by a repair", async (start) => {

@@ -112,6 +112,7 @@ export class LogCluster implements Disposable {
       sizes: {
         log: 2 ** 20,
         keyNames: 1000,
+        conflicts: 100_000,
         step: 2 ** 20,
         portion: 2 ** 16,
         inFlight: 2 ** 18,

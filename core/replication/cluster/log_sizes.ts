@@ -12,6 +12,8 @@ export interface LogSizes {
   readonly log: number;
   /** How many key names are retained for partial resyncs after their entries were dropped. */
   readonly keyNames: number;
+  /** How many keys a primary settles at a time (replica/datacenters/conflicted_keys.ts). */
+  readonly conflicts: number;
   /** Memory for merging the backlogs for other datacenters, in bytes. Undefined for no limit. */
   readonly merging?: number;
   /** The size of the entries or key values in one message, in bytes. */
@@ -49,6 +51,7 @@ export function logSizes(logBytes: number, step: number = STEP_BYTES): LogSizes 
   return checkSizes({
     log: logBytes,
     keyNames: 1_000_000,
+    conflicts: Math.min(100_000, Math.ceil(logBytes / 512)),
     portion,
     inFlight,
     value: 16 * 1024,

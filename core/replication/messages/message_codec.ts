@@ -257,7 +257,7 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
     round: integer,
     parts: added(list(struct<ValuePart>({ name: keyName, bytes: byteString, isLast: flag }))),
   },
-  pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag },
+  pull: { epoch: integer, number: integer, version: list(entryId), isCommitted: flag, takesParts: added(flag) },
   pulled: { epoch: integer, number: integer, entries: list(entry) },
   requests: () => frequent.requests,
   replies: () => frequent.replies,
@@ -279,9 +279,12 @@ const message: UnionCodec<WrittenMessage> = union<WrittenMessage>({
       },
       read(input) {
         const isAbsent = () => input.offset < input.end && !flag.read(input);
-        return isAbsent() && isAbsent() ? added(flag).read(input) : undefined;
+        if (isAbsent() && isAbsent()) return added(flag).read(input);
+        input.offset = input.end;
+        return undefined;
       },
     },
+    parts: added(list(effect)),
   },
   busy: {},
   offer: { number: integer, epoch: integer, keys: list(keyName) },

@@ -492,6 +492,8 @@ export type Message =
     readonly version: readonly EntryId[];
     /** A majority of the sender's racks has these entries. */
     readonly isCommitted: boolean;
+    /** A resync may send large collections in parts. */
+    readonly takesParts?: boolean | undefined;
   }
   /** From a primary that forwards the receiver's entries to `datacenter`: the last `pull` of that one's majority. */
   | {
@@ -532,6 +534,8 @@ export type Message =
     readonly claims: readonly number[];
     /** True if all keys were sent, so that the others are deleted. Undefined from 0.7, which may leave out a flush. */
     readonly needsSweep?: boolean | undefined;
+    /** Of large collections, whose last parts are among the `copies` of a later message. */
+    readonly parts?: readonly Effect[] | undefined;
   }
   | {
     readonly type: "pulled";

@@ -1,5 +1,9 @@
 /** A large collection is settled in parts, whatever happens meanwhile. */
 import { assert, assertEquals, assertLess } from "@std/assert";
+import { encode } from "../../../core/lib/bytes.ts";
+import { KeyWalk } from "../../../core/replication/replica/base/key_walk.ts";
+import { hasAllKeys } from "../../../core/replication/replica/completeness.ts";
+import type { EmbeddedDataStore } from "../../../core/storage/embedded/embedded_datastore.ts";
 import { isStaged } from "../../../core/effects/effect_list.ts";
 import { partIndexOf } from "../../../core/replication/log/ranks.ts";
 import { racks, SimCluster } from "../../support/sim_cluster.ts";
@@ -42,14 +46,7 @@ for (const [name, strike] of Object.entries(faults)) {
     const options = { delayMs: 1, remoteDelayMs: 20, hasDisks: true, conf: { replication: "ordered" } } as const;
     await using cluster = await SimCluster.start([...racks(1), ...racks(3, 1, "dc2")], options);
     await cluster.ready();
-    for (let start = 0; start < FIELDS; start += 100) {
-      await cluster.call(
-        there,
-        "HSET",
-        "scores",
-        ...Array.from({ length: 100 }, (_, i) => [`f${start + i}`, 1]).flat(),
-      );
-    }
+    await fill(cluster, there, "scores");
     await cluster.clock.run(1000);
     const filled = replicaAt(cluster, primaryOf(cluster)).log.end;
     for (const node of here) cluster.cut(there, node);
@@ -86,18 +83,116 @@ Deno.test("a datacenter that can't assemble parts gets a large hash in one piece
   assertEquals(await cluster.engines("HGET", "scores", "f0"), ["1.5", "1.5"]);
 });
 
-Deno.test("a resync leaves a large hash to a snapshot in parts, which has the changes of both sides", async () => {
-  const small = { heapLimitBytes: 800_000, archiveBytes: 0, splitsOnceIn: 1000 };
-  const options = { delayMs: 1, hasDisks: true, ...small, conf: { replication: "ordered" } } as const;
-  await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], options);
+/** Fails if a resync reads a large value in one piece. */
+function forbidWhole() {
+  const { read } = KeyWalk.prototype;
+  let largest = 0;
+  KeyWalk.prototype.read = function (onRead, defers) {
+    read.call(this, (copies, advance) => {
+      largest = Math.max(largest, ...copies.map(({ bytes }) => bytes.length));
+      onRead(copies, advance);
+    }, defers);
+  };
+  return {
+    [Symbol.dispose]() {
+      KeyWalk.prototype.read = read;
+      assertLess(largest, 2 * FIELDS);
+    },
+  };
+}
+
+async function fill(cluster: SimCluster, node: number, key: string): Promise<void> {
+  for (let start = 0; start < FIELDS; start += 100) {
+    await cluster.call(node, "HSET", key, ...Array.from({ length: 100 }, (_, i) => [`f${start + i}`, 1]).flat());
+  }
+}
+async function pushOutOfLog(cluster: SimCluster, node: number): Promise<void> {
+  for (let i = 0; i < 200; i++) await cluster.call(node, "SET", "filler", "x".repeat(1000));
+}
+const smallLogs = {
+  delayMs: 1,
+  hasDisks: true,
+  heapLimitBytes: 800_000,
+  archiveBytes: 0,
+  splitsOnceIn: 1000,
+  conf: { replication: "ordered" },
+} as const;
+
+for (const [name, strike] of Object.entries(faults)) {
+  Deno.test(`a resync sends busy large hashes in parts, and has the changes of both sides if ${name}`, async () => {
+    await using cluster = await SimCluster.start([...racks(1), ...racks(3, 1, "dc2")], smallLogs);
+    await cluster.ready();
+    for (const key of ["scores", "busy"]) await fill(cluster, there, key);
+    await cluster.clock.run(1000);
+    using _whole = forbidWhole();
+    for (const node of here) cluster.cut(there, node);
+    await cluster.clock.run(20_000);
+    for (const node of [there, 1]) await cluster.call(node, "HINCRBY", "scores", "f0", 1);
+    await cluster.call(there, "HINCRBY", "busy", "f0", 1);
+    await pushOutOfLog(cluster, there);
+    for (const node of here) cluster.heal(there, node);
+    const isCopying = () => replicaAt(cluster, there)?.datacenters.shipping.copiedAt === Infinity;
+    await cluster.clock.until(isCopying, 30_000);
+    const client = await cluster.connect(there);
+    let count = 1;
+    const stop = cluster.clock.every(1, () => {
+      if (isCopying()) client.send([["HINCRBY", "busy", `f${count++ % 10 * 300}`, 1]]);
+    });
+    await cluster.clock.until(() => count > 12);
+    assert(isCopying() && entriesAt(cluster, 1).some(({ operations: [first] }) => first && partIndexOf(first)));
+    if (name === "the sender restarts") {
+      stop();
+      await cluster.clock.until(() => client.arrived.length === count - 1);
+    }
+    await strike(cluster);
+    await cluster.clock.run(10_000);
+    assert(!isCopying(), "the resync ends although a large key keeps changing");
+    stop();
+    client.close();
+    await cluster.clock.run(5000);
+    assertEquals(await cluster.engines("HMGET", "scores", "f0", "f2999"), Array(4).fill("[3 1]"));
+    assertEquals(await cluster.engines("HLEN", "busy"), Array(4).fill(`${FIELDS}`));
+    for (
+      const values of await cluster.engines(
+        "HMGET",
+        "busy",
+        ...Array.from({ length: 10 }, (_, i) => `f${i * 300}`),
+      )
+    ) {
+      assertEquals(values.slice(1, -1).split(" ").reduce((sum, value) => sum + Number(value), 0), 10 + count);
+    }
+  });
+}
+
+Deno.test("a datacenter that has lost its data gets a large hash in parts, and has it once it is complete", async () => {
+  await using cluster = await SimCluster.start([...racks(1), ...racks(1, 1, "dc2")], { ...smallLogs, hasDisks: false });
   await cluster.ready();
-  await cluster.call(1, "HSET", "scores", ...Array.from({ length: 300 }, (_, i) => [`f${i}`, 1]).flat());
+  const fields = Array.from({ length: FIELDS }, (_, i) => ["HSET", "scores", `f${i}`, "x".repeat(3000)]);
+  await (await cluster.connect(1)).pipeline(fields);
   await cluster.clock.run(1000);
-  cluster.cut(0, 1);
-  for (const node of [0, 1]) await cluster.call(node, "HINCRBY", "scores", "f0", 1);
-  for (let i = 0; i < 40; i++) await cluster.call(1, "SET", "filler", "x".repeat(5000));
-  cluster.heal(0, 1);
-  await cluster.clock.run(8000);
-  assertEquals(await cluster.engines("HMGET", "scores", "f0", "f299"), ["[3 1]", "[3 1]"]);
-  assert(partsAt(cluster, 0) > 3);
+  using _whole = forbidWhole();
+  await cluster.crash(1);
+  await cluster.restart(1);
+  await cluster.clock.until(() => replicaAt(cluster, 1)?.isPrimary && hasAllKeys(replicaAt(cluster, 1)), 30_000);
+  assertEquals(await cluster.engines("HLEN", "scores"), [`${FIELDS}`, `${FIELDS}`]);
+});
+
+Deno.test("`verify --repair` sends another datacenter a large hash in parts", async () => {
+  await using cluster = await SimCluster.start([...racks(3), ...racks(1, 1, "dc2")], { delayMs: 1, hasDisks: true });
+  await cluster.ready();
+  await cluster.call(0, "HSET", "h", ...Array.from({ length: 300 }, (_, i) => [i, "x".repeat(4000)]).flat());
+  await cluster.clock.run(1000);
+  const follower = [0, 1, 2].find((node) => !replicaAt(cluster, node).isPrimary)!;
+  for (const node of [follower, 3]) {
+    const { keyspace, hashes } = (cluster.nodes[node]!.running.node.dataStore as EmbeddedDataStore).engine.dataset(0);
+    hashes.set(keyspace.find(encode("h")), encode("7"), encode(`wrong ${node}`));
+  }
+  const { end } = replicaAt(cluster, 0).log;
+  const { verifier } = cluster.nodes[0]!.running.node;
+  verifier.start({ repairs: true, keysPerSecond: 100_000 });
+  await cluster.clock.until(() => verifier.report?.state !== "running", 120_000);
+  assertEquals([verifier.report!.differentKeys, verifier.report!.repairedKeys], [1, 1]);
+  assertEquals(await cluster.engines("HSTRLEN", "h", "7"), Array(4).fill("4000"));
+  const logged = replicaAt(cluster, 0).log.slice(end).flatMap(({ effects, operations }) => [...effects, ...operations]);
+  assertLess(Math.max(...logged.map(({ bytes }) => bytes.length)), 100_000);
 });

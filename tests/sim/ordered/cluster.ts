@@ -101,6 +101,7 @@ export class Cluster {
     const sizes = {
       log,
       keyNames: 1000,
+      conflicts: 100_000,
       step: 2 ** 20,
       moves,
       value: settings.hasLargeValues ? 1 : Infinity,

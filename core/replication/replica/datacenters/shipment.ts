@@ -47,6 +47,7 @@ export class Shipment extends Receipt {
   readonly first: readonly EntryId[];
   /** True if a majority of the remote replicas has `received`. */
   isCommitted = false;
+  takesParts: boolean | undefined;
   /** Entries of this datacenter were sent up to this position. */
   sent = 0;
   /** Those of other datacenters were sent up to this position, unless the remote log had them. */

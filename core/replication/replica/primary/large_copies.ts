@@ -1,29 +1,33 @@
 /**
  * The values of a resync that are too large to be read at once. They are sent in parts, one value after the other, and
- * the last part gives the follower the value of that moment.
+ * the last part gives the receiver the value of that moment.
  *
  * A resync asks for a key again if it has changed. So the last part of a busy key's second copy is held back until the
  * resync's last message, and the key's changes are sent as further parts. Otherwise it would be copied forever.
  */
 import type { KeyName } from "../../../effects/effect.ts";
-import type { LargeValues, PartReader, ValuePart } from "../../../effects/replica_datastore.ts";
+import type { PartReader, ValuePart } from "../../../effects/replica_datastore.ts";
 import { nameOf, toKeyName } from "../../log/entry_log.ts";
 
-/** After this many passes, values are copied in one piece: clients replace them faster than their parts are sent. */
+/** After this many passes that lose a copy, values are copied in one piece: clients replace them faster than their parts are sent. */
 const PASSES_MAX = 32;
 
-export class LargeCopies {
-  readonly #values: LargeValues;
+interface Source<Part extends ValuePart> {
+  open(key: KeyName): PartReader<Part> | undefined;
+}
+
+export class LargeCopies<Part extends ValuePart = ValuePart> {
+  readonly #values: Source<Part>;
   readonly #queued = new Set<string>();
-  #current: { readonly name: string; readonly reader: PartReader } | undefined;
+  #current: { readonly name: string; readonly reader: PartReader<Part> } | undefined;
   /** The keys that have been copied once. */
   readonly #copied = new Set<string>();
-  readonly #held = new Map<string, PartReader>();
+  readonly #held = new Map<string, PartReader<Part>>();
   /** The keys whose copies have failed in this pass. */
   #lost: string[] = [];
   #passes = 0;
 
-  constructor(values: LargeValues) {
+  constructor(values: Source<Part>) {
     this.#values = values;
   }
 
@@ -41,19 +45,19 @@ export class LargeCopies {
   };
   /** Ends a pass of the resync. Returns the keys that the next one has to read again. */
   endPass(): readonly string[] {
-    this.#passes++;
     this.#dropLost();
+    if (this.#lost.length > 0) this.#passes++;
     return this.#lost.splice(0);
   }
 
-  /** Returns the parts for the next message. The follower must have been sent all entries. */
-  read(): ValuePart[] {
+  /** Returns the parts for the next message, at most one of each key. */
+  read(): Part[] {
     this.#dropLost();
     const changes = [...this.#held.values()].map((reader) => reader.read());
-    return [...changes, ...this.#readCurrent()].filter(({ bytes }) => bytes.length > 0);
+    return [...changes, ...this.#readCurrent()].filter(({ bytes, isLast }) => isLast || bytes.length > 0);
   }
   /** Returns the parts for the last message. Must directly follow `endPass`. */
-  finish(): ValuePart[] {
+  finish(): Part[] {
     return [...this.#held.values()].map((reader) => reader.finish());
   }
   close(): void {
@@ -61,19 +65,18 @@ export class LargeCopies {
     for (const reader of this.#held.values()) reader.close();
   }
 
-  #readCurrent(): readonly ValuePart[] {
+  #readCurrent(): readonly Part[] {
     this.#current ??= this.#openNext();
     if (this.#current === undefined) return [];
     const { name, reader } = this.#current;
-    const part = reader.read();
-    if (reader.hasMore) return [part];
+    if (reader.hasMore) return [reader.read()];
     this.#current = undefined;
     if (this.#copied.has(name)) {
       this.#held.set(name, reader);
-      return [part];
+      return [];
     }
     this.#copied.add(name);
-    return [part, reader.finish()];
+    return [reader.finish()];
   }
   #openNext() {
     for (const name of this.#queued) {
@@ -85,7 +88,7 @@ export class LargeCopies {
     return undefined;
   }
   #dropLost(): void {
-    const drop = (name: string, reader: PartReader) => {
+    const drop = (name: string, reader: PartReader<Part>) => {
       reader.close();
       this.#held.delete(name);
       this.#lost.push(name);

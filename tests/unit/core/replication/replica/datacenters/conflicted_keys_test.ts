@@ -43,6 +43,7 @@ function setUp(datacenter = A, datacenterCount = 2) {
     },
     copied: { includedIn: () => state.included, timestampOf: () => -1, drop() {} },
     shipping: {
+      haveMajorities: true,
       receivedFrom: (other: number) => vectorOf(state.acknowledged[other]!),
     },
   })));
@@ -180,12 +181,28 @@ Deno.test("ConflictedKeys.settleAll() settles every key, and requests a repair",
   assertEquals([tick(500), replica.node.repairs.length], [["request a at 1", "request b at 1"], 1]);
 });
 
-Deno.test("ConflictedKeys.settle() leaves more than 100,000 keys to a repair", () => {
+Deno.test("ConflictedKeys lets keys beyond its limit wait with their ranks, and keeps the log for them", () => {
+  const { replica, conflicts, tick, receive } = setUp(B);
+  replica.node.sizes.conflicts = 1;
+  for (const [key, rank] of [["a", 50], ["b", 70], ["b", 60], ["c", Rank.Replayed]] as const) {
+    conflicts.add(`0:${key}`, rank);
+  }
+  assertEquals([conflicts.unsettledCount, conflicts.count, conflicts.neededAfter], [3, 3, 0]);
+  assertEquals([tick(500), conflicts.repair({ database: 0, key: "c" }, EVERYWHERE)], [["request a at 50"], false]);
+  receive("A1 ASK c * #0");
+  assertEquals(tick(), ["snapshot c at 0.75"], "a key that another datacenter asks for doesn't wait");
+  conflicts.copied("0:a");
+  assertEquals([tick(), tick(500)], [[], ["request b at 60"]]);
+  assertEquals([conflicts.neededAfter, replica.node.repairs], [Infinity, []]);
+});
+
+Deno.test("ConflictedKeys leaves the keys to a repair that exceed `backlog_memory` while they wait", () => {
   const { replica, conflicts } = setUp();
-  for (let i = 0; i < 100_000; i++) conflicts.settle(`0:${i}`);
+  Object.assign(replica.node.sizes, { conflicts: 1, merging: 1 });
+  for (const key of "ab") conflicts.settle(`0:${key}`);
   assertEquals(replica.node.repairs, []);
-  conflicts.settle("0:k");
-  assertEquals(replica.node.repairs, ["over 100000 keys have conflicts between datacenters"]);
+  conflicts.settle("0:c");
+  assertEquals(replica.node.repairs, ["too many keys have conflicts between datacenters"]);
 });
 
 Deno.test("ConflictedKeys.copyEnded() requests a repair only if keys are left to settle", () => {

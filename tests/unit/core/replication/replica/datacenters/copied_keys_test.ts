@@ -17,11 +17,11 @@ function setUp(datacenter = A, isFilled = true) {
   log.isOwn = replica.isOwn;
   log.sharedWithOthers = () => 0;
   const conflicts = {
+    large: { receive: () => [], keep() {}, take: () => true },
     logging: <T>(merge: () => T) => merge(),
     copyEnded: () => void calls.push("ended"),
     add: (name: string, rank: number) => void calls.push(`count ${name} ${rank}`),
     settle: (name: string, rank?: number) => void calls.push(`settle ${name} ${rank}`),
-    fetch: (name: string) => calls.push(`fetch ${name}`) > 0,
     copied: (name: string) => void calls.push(`copied ${name}`),
   };
   const copied = new CopiedKeys(replica.with(() => ({ conflicts, isFilled })));

@@ -41,6 +41,7 @@ Deno.test("DatacenterResync sends the keys that were changed or settled here sin
     timestamp: 6,
     claims: [Change.Logged, Change.None],
     needsSweep: false,
+    parts: [],
   });
   assertEquals([resync.copiedKeys, resync.keysLeft], [2, 0]);
 });

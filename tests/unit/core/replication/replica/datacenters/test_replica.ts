@@ -5,6 +5,7 @@
  * 50 ms, with two effects. The time may be left out. The datacenters A, B and C have the numbers 0, 1 and 2, and their
  * replicas are the peers 0 and 1, 10 and 11, 20 and 21.
  */
+import { unreachable } from "@std/assert";
 import {
   asExpired,
   CommandKind,
@@ -159,7 +160,7 @@ class TestNode {
   readonly clock = new SimClock(1000, START);
   readonly timestamps = new HybridClock(this.clock);
   readonly timings = { primaryTimeout: 1000 };
-  readonly sizes = { portion: 2 ** 16, log: 2 ** 26 };
+  readonly sizes = { portion: 2 ** 16, log: 2 ** 26, conflicts: 100_000, merging: Infinity };
   readonly counters = { keysCopied: 0 };
   readonly resyncThrottle = { delayAfter: () => 5 };
   readonly down = new Set<number>();
@@ -304,6 +305,16 @@ export class TestReplica {
   resyncParts(): CopyingReplica["datacenters"] {
     this.log.isOwn = this.isOwn;
     this.log.sharedWithOthers = () => 0;
-    return { isFilled: true, conflicts: { lacksValues: false, large: { isLarge: () => false } } };
+    return {
+      isFilled: true,
+      conflicts: {
+        lacksValues: false,
+        large: {
+          isLarge: () => false,
+          open: () => unreachable(),
+          effectOf: () => unreachable(),
+        },
+      },
+    };
   }
 }
