@@ -336,7 +336,7 @@ export const bugs: readonly LogBug[] = [
     description: "no datacenter settles what two of them changed in another order",
     script: "datacenters-push-to-one-list",
     check: "replicas-differ",
-    edits: [["replica/datacenters/conflicted_keys.ts", "const isNew = !this.#unsettled.has(name);", "return; $&"]],
+    edits: [["replica/datacenters/conflicted_keys.ts", "const before = this.#keyCount;", "return; $&"]],
     settings: datacenters,
   },
   {
