@@ -186,10 +186,10 @@ export function describeResting(name: string): string {
   return `${name} is resting. To bring it back: dynomite drain ${name} --undo`;
 }
 
-/** Why keys can't move while a drained datacenter is off, as a phrase to follow the name of one of its nodes. */
+/** Why keys can't move while a datacenter is absent, as a phrase to follow the name of one of its nodes. */
 export function describeAbsence(name: string): string {
-  return `is down in the resting datacenter ${name}; start it, or remove ${name}, which then resyncs when it ` +
-    `returns: dynomite ring plan remove --datacenter ${name} --apply --lose-keys`;
+  return `is down, like all of ${name}; start it, or remove ${name}, which loses the writes that it hasn't sent: ` +
+    `dynomite ring plan remove --datacenter ${name} --apply --lose-keys`;
 }
 
 /** Why conflicts aren't settled as fast as they arise; undefined if they are. */

@@ -17,8 +17,8 @@ export interface ClusterState {
   readonly members: readonly Member[];
   /** By address: for how long a member has been down. */
   readonly downMs: ReadonlyMap<string, number>;
-  /** The datacenters that have been drained. */
-  readonly resting?: readonly string[] | undefined;
+  /** The absent datacenters without which the ring can change. */
+  readonly leftOut?: readonly string[] | undefined;
   /** Describes the operation in progress, which must finish before the next ring change. */
   readonly activity: string | undefined;
   /** Describes the data that would be lost by removing a member that is down; undefined if none would be. */
@@ -94,7 +94,7 @@ export function choosePlace(
   if (replaced === undefined && request.replaceAfterMs !== undefined) {
     return new JoinBlocked("this node is a spare, and none is needed");
   }
-  const obstacle = findDown(state) ?? activity;
+  const obstacle = findDown(state, request.datacenter) ?? activity;
   if (obstacle !== undefined) return new JoinBlocked(obstacle);
   if (replaced !== undefined) return grantOf(replaced, tokensAfter(rackOf(members, replaced), tokensOf(replaced)));
   if (canReturn(members, request)) return grantOf(request.former![0]!, request.former!.map(({ tokens }) => tokens));
@@ -173,13 +173,18 @@ function chooseRack(racks: ReadonlyMap<string, readonly Member[]>, copies: numbe
   for (let number = 1;; number++) if (!racks.has(`rack${number}`)) return `rack${number}`;
 }
 
+/** Describes a member that keeps the ring of `datacenter` from changing. */
 function findDown(
-  { members, downMs, resting }: Pick<ClusterState, "members" | "downMs" | "resting">,
+  { members, downMs, leftOut = [] }: Pick<ClusterState, "members" | "downMs" | "leftOut">,
+  datacenter: string,
 ): string | undefined {
-  const down = members.find((node) => downMs.has(addressOf(node)));
+  const isDown = (node: Member) => downMs.has(addressOf(node));
+  const isNeeded = (node: Member) => node.datacenter === datacenter || !leftOut.includes(node.datacenter);
+  const down = members.find((node) => isDown(node) && isNeeded(node));
   if (down === undefined) return undefined;
   const node = machineOf(down);
-  if (resting?.includes(down.datacenter)) return `${node} ${describeAbsence(down.datacenter)}`;
+  const isAbsent = members.filter((other) => other.datacenter === down.datacenter).every(isDown);
+  if (isAbsent && down.datacenter !== datacenter) return `${node} ${describeAbsence(down.datacenter)}`;
   return members.some((other) => machineOf(other) === node && !downMs.has(addressOf(other)))
     ? `a worker of ${node} isn't running; if it can't start, stop that node, and replace it`
     : `${node} is down; start it, or use dynomite replace ${node} or dynomite remove ${node}`;
@@ -189,7 +194,7 @@ function findDown(
 export function grownPlace(state: Omit<ClusterState, "lossOf">, address: string): Place | undefined {
   const { members, replaced } = state;
   const own = members.find((node) => addressOf(node) === address);
-  if (own === undefined || (findDown(state) ?? replaced) !== undefined) return undefined;
+  if (own === undefined || (findDown(state, own.datacenter) ?? replaced) !== undefined) return undefined;
   const rack = rackOf(members, own);
   if (rack.size === 1) return undefined;
   const shares = [...rack.keys()].map((node) => sizeOf(rack, node) * rack.size / RING_SIZE);

@@ -69,6 +69,7 @@ export class RandomMessages {
       kept: this.optional(() => this.list(() => this.integer())),
       ...this.flag() && { changing: `dc${this.integer()}` },
       ...this.flag() && { resting: [`dc${this.integer()}`] },
+      ...this.flag() && { marksInheritance: true },
       ...this.flag() && {
         groups: {
           together: this.list(group),

@@ -98,7 +98,7 @@ export class PeerWatcher {
     return {
       members,
       downMs,
-      resting: this.#node.resting.all,
+      leftOut: logs.ring.leftOut,
       lossOf,
       // An idle node reads the state often, and doesn't need this.
       get activity() {

@@ -58,6 +58,7 @@ const textOf = memoized((config: ClusterConfig) => {
     groups,
     roster,
     resting,
+    config.marksInheritance,
   ]);
 });
 function isEqual(a: ClusterConfig, b: ClusterConfig): boolean {

@@ -62,6 +62,8 @@ export interface ClusterConfig {
   readonly changing?: string | undefined;
   /** The drained datacenters, sorted. Their members abstain, so that the others can decide while they are off. */
   readonly resting?: readonly string[] | undefined;
+  /** True if the logs that begin in this configuration record their inherited keys (`inheritanceOf`). */
+  readonly marksInheritance?: true | undefined;
   /** The `keep-together` and automatic groups, if there are any. While a group moves, `next` equals `ring`. */
   readonly groups?: KeyGroups | undefined;
   /**

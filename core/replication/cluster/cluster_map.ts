@@ -10,6 +10,7 @@ import {
   boolean,
   type GenericSchema,
   type InferOutput,
+  literal,
   number,
   object,
   optional,
@@ -101,6 +102,7 @@ const config = object({
   kept: optional(array(number())),
   changing: optional(string()),
   resting: optional(array(string())),
+  marksInheritance: optional(literal(true)),
   groups: optional(object({
     together: array(group),
     moving: optional(group),

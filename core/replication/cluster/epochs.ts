@@ -5,6 +5,7 @@
  * The candidate's number is `datacenter index * RACKS_MAX + replica index`, so an epoch also tells which datacenter it
  * belongs to.
  */
+import type { EntryId } from "../../effects/effect.ts";
 
 /** The maximum number of replicas of a shard over all datacenters. */
 export const REPLICAS_MAX = 4096;
@@ -26,4 +27,12 @@ export function nextEpoch(promised: number, time: number, replica: number): numb
 /** The number of the datacenter that an epoch belongs to. */
 export function datacenterOf(epoch: number): number {
   return Math.floor((epoch % REPLICAS_MAX) / RACKS_MAX);
+}
+
+/**
+ * Stands for the keys that a datacenter had when a log began, as if it had written them in an entry before all others.
+ * A datacenter whose log lacks this id has lost those keys, or has missed the ring change, and needs all values.
+ */
+export function inheritanceOf(datacenter: number): EntryId {
+  return { epoch: REPLICAS_MAX + datacenter * RACKS_MAX, position: 1 };
 }

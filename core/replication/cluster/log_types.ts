@@ -43,6 +43,8 @@ export interface RemoteReplica {
  */
 export interface InitialKeys {
   readonly type: "none" | "shared" | "only";
+  /** See `ClusterConfig.marksInheritance`. */
+  readonly isMarked?: boolean | undefined;
 }
 
 /** The timeouts and intervals of replication, in ms. */

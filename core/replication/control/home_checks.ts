@@ -53,6 +53,9 @@ export class HomeChecks implements HomeHost {
     this.failover = hasWriter ? new FailoverChecks(table, { ...parts, parse }) : undefined;
   }
 
+  hasOnlyCopies(datacenter: string): boolean {
+    return !this.mergesKeys && this.#table.rules.every((rule) => ![rule.home, masterIn(rule)].includes(datacenter));
+  }
   serves(command: ClientCommand): boolean {
     if (command.watched?.keys.some((key) => !this.servesKey(key))) return false;
     const request = command.request ?? this.#parse(command);

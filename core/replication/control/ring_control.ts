@@ -60,6 +60,10 @@ export class RingControl {
   get resting(): readonly string[] {
     return this.#reconfigurator.config.resting ?? [];
   }
+  /** The absent datacenters without which the ring can change. */
+  get leftOut(): readonly string[] {
+    return this.#reconfigurator.leftOut;
+  }
   /** Several racks share logs, which only the operator can end. */
   get refusesLegacyPeers(): boolean {
     return !isOneRack(this.#reconfigurator.config.ring);

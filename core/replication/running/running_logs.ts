@@ -2,6 +2,7 @@
  * Runs the replication logs of a node: starts them, gives them clients' requests, and drives them with one timer and
  * one flush per tick. The other jobs have their parts in running/.
  */
+import { inheritanceOf } from "../cluster/epochs.ts";
 import { assert, halt } from "../../lib/assert.ts";
 import { LARGE_BYTES } from "../../lib/large_buffers.ts";
 import type { Flushable } from "../../system/clock.ts";
@@ -122,7 +123,9 @@ export class RunningLogs implements Flushable {
       if (node.isDatastoreDown) replica.datastoreDown();
       const initial = keys.get(replicaSet.id);
       if (initial === undefined) continue;
-      replica.log.begin(initial);
+      const { remote, names = [] } = replicaSet;
+      replica.log.begin(initial, initial.isMarked && remote.length > 0 ? names.map((_, i) => inheritanceOf(i)) : []);
+      replica.datacenters.onFollowed();
       // Clients are waiting for the first primary.
       if (initial.type === "shared" && replicaSet.replicas[0] === self) this.#after(0, () => replica.election.start());
     }

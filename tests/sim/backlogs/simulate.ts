@@ -61,7 +61,12 @@ async function run(world: OutageWorld): Promise<void> {
     await world.sleep(random.below(2000));
     await restart(world, world.pick(world.machines), "restart");
   }
-  const isDone = (machine: Machine) => machine.node!.datacenters.statuses.length + world.backlogBytesOf(machine) === 0;
+  // In front of Redis, the files always have the entries that are in memory.
+  const isFreed = (machine: Machine) =>
+    plan.store === "redis"
+      ? machine.node!.logs.status.replicas.every(({ log }) => !log.hasBacklog)
+      : world.backlogBytesOf(machine) === 0;
+  const isDone = (machine: Machine) => machine.node!.datacenters.statuses.length === 0 && isFreed(machine);
   // A move must wait until the copies are right.
   const isMovedEarly = world.chance(0.5);
   if (isMovedEarly) await moveHome(world);

@@ -1,5 +1,6 @@
 /** Datacenters that are drained, switched off and brought back, and the checks that load balancers and scripts use. */
 import { assert, assertEquals, assertMatch, assertStringIncludes } from "@std/assert";
+import { MERGED } from "../../../core/contracts/homes.ts";
 import type { Machine } from "../operator/machine.ts";
 import { paste } from "./operator.ts";
 import { call, callAll, testInRegions } from "./regions.ts";
@@ -119,36 +120,41 @@ testInRegions("drain waits for clients, refuses what is unsafe, and can be force
   assert(await world.until(() => eu.node!.insight.whyBypassed()?.startsWith("eu is resting") === true, 30_000));
 });
 
-testInRegions("the others grow without a drained datacenter once it is removed, and one always stays in service", {
-  nodes: { eu: 1, us: 1 },
-  flags: { copies: "1" },
-  isExact: true,
-}, async (world) => {
-  const [eu, us] = world.machines as [Machine, Machine];
-  await call(eu, "SET a old", "SET b old");
-  assertMatch(await paste(eu, "dynomite drain eu"), /safe to switch eu off$/);
-  await eu.stop();
-  const added = world.addMachine();
-  added.start(added.flags = { ...us.flags, join: us.host });
-  await world.sleep(8000);
-  const { text } = (await us.status()).find(({ text }) => text.includes("waits to join"))!;
-  assertStringIncludes(await paste(us, text), "10.0.0.1:8101 has left the ring");
-  assert(await world.until(() => world.owners.includes(added), 60_000));
-  await call(added, "SET a new", "DEL b");
+testInRegions(
+  "with merged keys, the others grow without a drained datacenter once it is removed, and one always stays in service",
+  {
+    nodes: { eu: 1, us: 1 },
+    flags: { copies: "1" },
+    isExact: true,
+  },
+  async (world) => {
+    const [eu, us] = world.machines as [Machine, Machine];
+    await world.mustHome(eu, "prefix merged:", MERGED);
+    await call(eu, "SET a old", "SET b old");
+    assertMatch(await paste(eu, "dynomite drain eu"), /safe to switch eu off$/);
+    await eu.stop();
+    const added = world.addMachine();
+    added.start(added.flags = { ...us.flags, join: us.host });
+    await world.sleep(8000);
+    const { text } = (await us.status()).find(({ text }) => text.includes("waits to join"))!;
+    assertStringIncludes(await paste(us, text), "10.0.0.1:8101 has left the ring");
+    assert(await world.until(() => world.owners.includes(added), 60_000));
+    await call(added, "SET a new", "DEL b");
 
-  await world.start(eu);
-  await world.settle();
-  assertStringIncludes(await check(eu, "/readyz"), "eu is resting");
-  assertMatch(await paste(us, "dynomite drain eu --undo"), /all keys to eu\neu is in service$/);
-  assertEquals(await callAll(eu, "GET a", "GET b"), ["new", "null"]);
+    await world.start(eu);
+    await world.settle();
+    assertStringIncludes(await check(eu, "/readyz"), "eu is resting");
+    assertMatch(await paste(us, "dynomite drain eu --undo"), /all keys to eu\neu is in service$/);
+    assertEquals(await callAll(eu, "GET a", "GET b"), ["new", "null"]);
 
-  // The datacenter that has taken over is lost, and is built again.
-  assertMatch(await paste(eu, "dynomite drain us"), /safe to switch us off$/);
-  eu.kill();
-  await world.sleep(6000);
-  assertStringIncludes(await paste(us, "dynomite drain us --undo"), "eu can't be reached");
-  assertStringIncludes(await paste(us, "dynomite ring plan remove --datacenter eu --apply --lose-keys"), "has left");
-  await world.mustHome(us, "all", "us");
-  await world.add("ap", { join: us.host });
-  assertEquals([us.node!.resting.all, await call(us, "GET a")], [[], "new"]);
-});
+    // The datacenter that has taken over is lost, and is built again.
+    assertMatch(await paste(eu, "dynomite drain us"), /safe to switch us off$/);
+    eu.kill();
+    await world.sleep(6000);
+    assertStringIncludes(await paste(us, "dynomite drain us --undo"), "eu can't be reached");
+    assertStringIncludes(await paste(us, "dynomite ring plan remove --datacenter eu --apply --lose-keys"), "has left");
+    await world.mustHome(us, "all", "us");
+    await world.add("ap", { join: us.host });
+    assertEquals([us.node!.resting.all, await call(us, "GET a")], [[], "new"]);
+  },
+);

@@ -2,6 +2,7 @@
 import { outcomeOf } from "../../../conf/tools/torture/ledger.ts";
 import { after } from "../../../core/contracts/failover.ts";
 import type { HomeRule } from "../../../core/contracts/homes.ts";
+import { Absences } from "../../../core/replication/membership/absences.ts";
 import type { Machine } from "../operator/machine.ts";
 import { Operators } from "./operators.ts";
 import type { Fault } from "./plan.ts";
@@ -44,6 +45,7 @@ export async function runFailover(world: HomesWorld): Promise<void> {
     if (world.chance(0.2)) await move();
     else await world.strike(world.pick(faults), target, 200 + world.random.below(6000));
   };
+  if (faults.includes("growth")) await growWithoutRegion(world);
   for (let episode = 0; episode < EPISODES; episode++) {
     await world.sleep(500 + world.random.below(1000));
     const home = rulesOf(world.members[0]!)[0]!.home!;
@@ -79,6 +81,20 @@ export async function runFailover(world: HomesWorld): Promise<void> {
   await stop();
   await operators.finish();
   await workload.check();
+}
+
+/** One region grows while another is lost. That one returns during the change, or after it. */
+async function growWithoutRegion(world: HomesWorld): Promise<void> {
+  const lost = world.pick(world.regions);
+  const grown = world.pick(world.members.filter((machine) => world.regionOf(machine) !== lost));
+  const { waitMs } = Absences;
+  Absences.waitMs = 1000;
+  const loss = world.strike(world.pick(LOSSES), world.in(lost)[0]!, 5000 + world.random.below(5000));
+  const growth = world.sleep(world.random.below(3000)).then(() => world.strike("growth", grown, 0));
+  const number = grown.node!.logs.routing.ringNumber!;
+  await loss;
+  if (grown.node!.logs.routing.ringNumber! > number) world.count("changes without a region");
+  await growth.finally(() => Absences.waitMs = waitMs);
 }
 
 /** Writes to all shards, none of which may fail. */

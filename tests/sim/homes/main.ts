@@ -5,7 +5,8 @@ import { simulate } from "./simulate.ts";
 
 const HELP = `
   --mode MODE      planned (default): planned moves; confined: also with --only; forced: also forced ones;
-                   failover: rules with successors; stretched: one datacenter, no homes
+                   failover: rules with successors, and with the fault growth a ring change without one region;
+                   stretched: one datacenter, no homes
   --store KIND     use only this datastore: ${stores.join(", ")}
   --fault KIND     inject only this fault; several with commas, or "all": ${faults.join(", ")}
   --trace          print the requests, moves, faults and logs
@@ -24,7 +25,13 @@ export const homes = commandLineOf({
     if (mode === "forced" && (store === "memcached" || chosen !== undefined)) {
       throw new Error("--mode forced has its own faults, and needs a store for Redis");
     }
-    const fixed = { ...mode && { mode }, ...store && { store }, ...chosen && { faults: chosen } };
+    const growsAlone = mode === "failover" && chosen?.includes("growth");
+    const fixed = {
+      ...mode && { mode },
+      ...store && { store },
+      ...chosen && { faults: chosen },
+      ...growsAlone && { hasDefault: true },
+    };
     return runSeeds(seeds, async (seed, record) => {
       const plan = generate(seed, fixed);
       const { violations, counts } = await simulate(plan, seed, args.trace ? console.log : undefined);

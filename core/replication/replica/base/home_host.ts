@@ -18,6 +18,8 @@ export interface HomeHost {
   awayFrom(datacenter?: string, withMerged?: boolean): AwayKeys | undefined;
   /** True if no key is merged. */
   readonly coversAllKeys?: boolean;
+  /** True if every key has its home elsewhere, so that the datacenter has no write that counts and that others lack. */
+  hasOnlyCopies(datacenter: string): boolean;
   /** The key's home; undefined if it has none, or is moving. */
   homeOf(key: KeyName): string | undefined;
   /** Like `homeOf`, but also while `isUnasked`. */
