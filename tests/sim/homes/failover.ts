@@ -89,7 +89,7 @@ async function growWithoutRegion(world: HomesWorld): Promise<void> {
   const grown = world.pick(world.members.filter((machine) => world.regionOf(machine) !== lost));
   const { waitMs } = Absences;
   Absences.waitMs = 1000;
-  const loss = world.strike(world.pick(LOSSES), world.in(lost)[0]!, 5000 + world.random.below(5000));
+  const loss = world.strike(world.pick(LOSSES), world.in(lost)[0]!, 7000 + world.random.below(8000));
   const growth = world.sleep(world.random.below(3000)).then(() => world.strike("growth", grown, 0));
   const number = grown.node!.logs.routing.ringNumber!;
   await loss;

@@ -150,7 +150,8 @@ export class HomesWorld extends Regions<ViolationKind> {
   async #grow(region: string): Promise<void> {
     if (this.#growths++ > 0) return;
     this.#isGrowing = true;
-    await this.#join(region);
+    if (this.plan.mode !== "failover") await this.#join(region);
+    else this.members.push(await this.add(region, { join: this.in(region)[0]!.host }));
     const isSettled = ({ node }: Machine) =>
       node?.topology.owners.length === this.members.length && node.logs.status.hasAllKeys &&
       node.topology.replicaSets.replicaSets.every(({ learners = [] }) => learners.length === 0);
