@@ -2,10 +2,15 @@
  * Finds the datacenters that a ring change leaves out. One that is absent has no part in the next logs, and needs all
  * values when it returns (`inheritanceOf`). So it must have no write of its own that the others lack.
  */
+import type { Residency } from "../../contracts/residency.ts";
 import type { TopologyNode } from "../../ring/topology.ts";
-import type { HomeHost } from "../replica/base/home_host.ts";
 import type { MembershipView } from "./membership_view.ts";
 
+/** A part of `HomeHost`. */
+export interface KnownHomes {
+  readonly residency?: Residency | undefined;
+  hasOnlyCopies(datacenter: string): boolean;
+}
 type View = Pick<MembershipView, "config" | "topology" | "announcementOf">;
 
 export class Absences {
@@ -15,7 +20,7 @@ export class Absences {
   #since = new Map<string, number>();
 
   /** To be called a few times per second. Returns the datacenters to leave out. */
-  update({ config, topology: { voters }, announcementOf }: View, homes: HomeHost | undefined, now: number): string[] {
+  update({ config, topology: { voters }, announcementOf }: View, homes: KnownHomes | undefined, now: number): string[] {
     const members = Map.groupBy(voters, ({ datacenter }) => datacenter);
     const isAbsent = (nodes: readonly TopologyNode[]) => !nodes.some(announcementOf);
     const names = [...members.keys()];
