@@ -135,8 +135,11 @@ export function isCandidate({ notices }: TopologyBody, address: string | undefin
 export function replacePath(address: string, losesKeys: boolean): string {
   return `/ring/replace/${encodeURIComponent(address)}${losesKeys ? "?lose_keys=true" : ""}`;
 }
-function findWithoutPrimary({ placements }: TopologyBody): string | undefined {
-  return placements?.some(({ primary }) => primary === null) ? "waiting for primaries" : undefined;
+/** The ring can change without an absent datacenter, whose shards then have no primary. */
+function findWithoutPrimary(topology: TopologyBody): string | undefined {
+  const down = nodesOf(topology).filter(({ state }) => state === "DOWN").map(addressOf);
+  const awaited = topology.placements?.filter(({ replicas }) => !replicas?.every(({ node }) => down.includes(node)));
+  return awaited?.some(({ primary }) => primary === null) ? "waiting for primaries" : undefined;
 }
 
 export async function waitFor(

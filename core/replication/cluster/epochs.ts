@@ -34,5 +34,5 @@ export function datacenterOf(epoch: number): number {
  * A datacenter whose log lacks this id has lost those keys, or has missed the ring change, and needs all values.
  */
 export function inheritanceOf(datacenter: number): EntryId {
-  return { epoch: REPLICAS_MAX + datacenter * RACKS_MAX, position: 1 };
+  return { epoch: REPLICAS_MAX + (datacenter + 1) * RACKS_MAX - 1, position: 1 };
 }

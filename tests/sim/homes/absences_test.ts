@@ -79,6 +79,28 @@ testInRegions("the successors of a home that is cut off grow, and it can take ov
   assertEquals([ap.node!.homes.rules[0]!.home, await call(eu, "DBSIZE")], ["eu", "40"]);
 });
 
+testInRegions("a datacenter replaces a node that is down and one that runs while another is cut off", {
+  nodes: { eu: 3, us: 1, ap: 1 },
+  isExact: true,
+}, async (world) => {
+  const [eu, [ap]] = [world.in("eu"), world.in("ap")];
+  await fill(world);
+  world.cut("ap");
+  eu[2]!.kill();
+  await world.sleep(6000);
+  for (const replaced of [eu[2]!, eu[1]!]) {
+    const added = world.addMachine();
+    added.start(added.flags = { ...eu[0]!.flags, join: eu[0]!.host, spare: "true" });
+    assertEquals(await eu[0]!.run(`replace ${replaced.host}`, 3 * ABSENCE_MS), undefined);
+  }
+  await change(eu[0]!);
+  world.cut();
+  assert(await world.until(() => ap!.node!.topology.voters.length === 5 && ap!.node!.logs.status.hasAllKeys, 60_000));
+  await world.sleep(10_000);
+  await world.mustHome(eu[0]!, "all", "ap");
+  assertEquals(await readAll(ap!), expected);
+});
+
 testInRegions("growth waits for a datacenter that may have writes of its own, and names the way out", {
   nodes: { eu: 3, us: 1 },
   isExact: true,
