@@ -220,6 +220,21 @@ testWith(["memcached"], "the right to recache an item is taken in all servers, a
   assertEquals(await call(port, "mg unread\r\n"), ["HD X W\r\n"]);
 });
 
+testWith(["memcached"], "a renewal brings back an item that has already expired in a follower's server", async () => {
+  await using stack = new AsyncDisposableStack();
+  const servers = await startServers(stack, [1, 1, 1]);
+  const nodes = await start(stack, servers);
+  const [{ port }, keys] = [nodes[0]!, ["touched", "got", "meta", "counted"]];
+  const value = (key: string) => key === "got" ? "7".repeat(5000) : "7";
+  await call(port, keys.map((key) => `set ${key} 5 30 ${value(key).length}\r\n${value(key)}\r\n`).join(""));
+  await untilEqual(servers, keys, "the writes");
+  const follower = nodes.findIndex(({ running }) => !running.node.logs.status.replicas[0]!.isPrimary);
+  await call(servers[follower]![0]!.port, keys.map((key) => `delete ${key}\r\n`).join(""));
+  await call(port, "touch touched 0\r\ngat 0 none got\r\nmg meta T0\r\nma counted T0\r\n");
+  await untilEqual(servers, keys, "the renewals");
+  assertEquals(await itemsIn(servers[follower]!, ["touched", "counted"]), [" f5 t-1\r\n7\r\n", " f5 t-1\r\n8\r\n"]);
+});
+
 testWith(["memcached"], "ms with an outdated CAS value leaves a stale item in all servers", async () => {
   await using stack = new AsyncDisposableStack();
   const servers = await startServers(stack, [1, 1, 1]);

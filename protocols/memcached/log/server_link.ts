@@ -164,11 +164,19 @@ export class ServerLink {
       if (cas !== undefined) found(BigInt(cas));
     });
   }
+  /** `found` is called with the seconds that the item has left if it exists, or 1 if it is permanent. */
+  readLife(key: string, found: (seconds: number) => void): void {
+    this.#describe(key, (line = "") => {
+      // The sign of `exp` depends on the server's version.
+      const seconds = /^(?:HD c\d+ t|ME .* exp=)-?(\d+)/s.exec(line)?.[1];
+      if (seconds !== undefined) found(Number(seconds));
+    });
+  }
   #describe(key: string, done: (line: string | undefined) => void): void {
     // Prefer `me`, because `mg` would win the right to recache a stale item. But `me` can echo a line break in a key
     // unescaped. Since 1.6.40, it ignores its flag b unless another word follows, so it gets the flag twice.
     const request = /[\r\n]/.test(key)
-      ? metaRequest("mg", key, ["c", "u"])
+      ? metaRequest("mg", key, ["c", "t", "u"])
       : metaRequest("me", key, needsBase64(key) ? ["b"] : []);
     this.send(request, (reply) => done(reply && lineOf(reply)));
   }

@@ -29,6 +29,7 @@ import type { Journal, ShardJournal } from "./journal.ts";
 import type { KeyDumps } from "./key_dump.ts";
 import type { KeyScans } from "./key_scans.ts";
 import { isOwnKey, OWN_KEYS } from "./own_items.ts";
+import { Renewal } from "./renewals.ts";
 import type { ServerLink } from "./server_link.ts";
 import {
   comparesCas,
@@ -123,25 +124,32 @@ export class ServerReplica extends SequentialReplica implements ReplicaDatastore
     let isStale = false;
     const given = write && staleUnless(write);
     if (given !== undefined) link.readCas(decodeLatin1(write!.arg(1)), (cas) => isStale = !mask.matches(given, cas));
-    link.send(mask.toServer(request) ?? request, (reply) => {
+    const renewal = write && Renewal.begin(write, link);
+    const answer = (reply: Reply | undefined) => {
       if (reply === undefined) return task.failed();
       let effects = NO_EFFECTS;
       try {
         if (write !== undefined) {
           const outcome = { reply, existed, isStale, cas: 0, evictsSilently: true, logsCondition, before };
-          effects = EffectList.of(effectsOf(write, outcome));
+          effects = EffectList.of([...effectsOf(write, outcome), ...renewal?.effects ?? []]);
         }
         reply = mask.toClient(name, reply);
       } catch (error) {
         const refusal = this.#replyFor(error);
-        const answer = () => task.executed(refusal, NO_EFFECTS);
-        if (write === undefined) return answer();
-        this.answerDamaged([{ database: 0, key: decodeLatin1(write.arg(1)) }], answer);
+        const refuse = () => task.executed(refusal, NO_EFFECTS);
+        if (write === undefined) return refuse();
+        this.answerDamaged([{ database: 0, key: decodeLatin1(write.arg(1)) }], refuse);
         return shard?.answered();
       }
       task.executed(reply, effects);
       shard?.answered();
-    });
+    };
+    const sent = mask.toServer(request) ?? request;
+    if (renewal === undefined) return link.send(sent, answer);
+    let kept: Reply | undefined;
+    link.send(sent, (reply) => kept = reply && Reply.of(reply.bytes.slice(reply.start, reply.end), reply.kind));
+    renewal.readItems();
+    link.whenAnswered((isAnswered) => answer(isAnswered ? kept : undefined));
   }
   get #shard(): ShardJournal | undefined {
     return this.#server.journal.shard(this.#range.replicaSet);
