@@ -54,7 +54,8 @@ export class HomeChecks implements HomeHost {
   }
 
   hasOnlyCopies(datacenter: string): boolean {
-    return !this.mergesKeys && this.#table.rules.every((rule) => ![rule.home, masterIn(rule)].includes(datacenter));
+    const isElsewhere = (rule: HomeRule) => ![rule.home, masterIn(rule)].includes(datacenter);
+    return !this.mergesKeys && !this.isUnasked && this.#table.rules.every(isElsewhere);
   }
   serves(command: ClientCommand): boolean {
     if (command.watched?.keys.some((key) => !this.servesKey(key))) return false;
