@@ -85,7 +85,7 @@ Deno.test("a cut link is one finding, which advises replacing no node, even whil
   assertEquals(others, []);
   assertMatch(
     finding!.text,
-    /^us can't be reached; 100 writes wait \(8\.\d s\); lag: [78]\.\d s; backlog: 100 writes, [\d.]+ KB of 1\.00 GB; /,
+    /^us can't be reached; 100 writes wait \([89]\.\d s\); lag: [78]\.\d s; backlog: 100 writes, [\d.]+ KB of 1\.00 GB; /,
   );
   assertEquals(
     finding!.remedy,

@@ -129,7 +129,7 @@ for (const [name, ms] of [["dump", 3000], ["dump", 12_000], ["restore", 12_000]]
     const slow = { name, key: "h", ms, runs: 0 };
     await cluster.crash(2);
     cluster.servers[2]!.stop();
-    cluster.servers[2] = new SimRedis(cluster.network, cluster.clock, { host: "127.0.0.3", port: 6379 });
+    cluster.servers[2] = new SimRedis(cluster.network, cluster.clock, { kind: "tcp", host: "127.0.0.3", port: 6379 });
     for (const server of cluster.servers) server.slow = slow;
     await cluster.restart(2);
     await cluster.clock.until(

@@ -36,3 +36,6 @@ export function datacenterOf(epoch: number): number {
 export function inheritanceOf(datacenter: number): EntryId {
   return { epoch: REPLICAS_MAX + (datacenter + 1) * RACKS_MAX - 1, position: 1 };
 }
+export function isInheritance({ epoch }: EntryId): boolean {
+  return epoch === inheritanceOf(datacenterOf(epoch)).epoch;
+}

@@ -2,6 +2,7 @@
  * The recent messages of one replication log. Every replica keeps them, so that it can continue to serve subscribers if
  * it becomes the primary. They outlast their entries, which one large value can push out of the log.
  */
+import { isInheritance } from "../cluster/epochs.ts";
 import type { EntryId } from "../../effects/effect.ts";
 import { assert } from "../../lib/assert.ts";
 import { Deque } from "../../lib/deque.ts";
@@ -120,7 +121,8 @@ export class Backlog {
     assert(this.#memory.bytes >= 0, "the backlogs release no more memory than they have taken");
   }
   addUnknown(version: readonly EntryId[], publishedAt: number): void {
-    this.#unknown.addAll(version);
-    if (version.length > 0) this.#unknownAt = Math.max(this.#unknownAt, publishedAt);
+    const entries = version.filter((id) => !isInheritance(id));
+    this.#unknown.addAll(entries);
+    if (entries.length > 0) this.#unknownAt = Math.max(this.#unknownAt, publishedAt);
   }
 }

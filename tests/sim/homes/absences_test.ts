@@ -5,7 +5,7 @@ import { Absences } from "../../../core/replication/membership/absences.ts";
 import { racks, SimCluster } from "../../support/sim_cluster.ts";
 import type { Machine } from "../operator/machine.ts";
 import { paste } from "./operator.ts";
-import { call, callAll, type Regions, testInRegions } from "./regions.ts";
+import { call, callAll, type Regions, testInRegions, textOf } from "./regions.ts";
 
 const ABSENCE_MS = Absences.waitMs;
 const keys = Array.from({ length: 60 }, (_, i) => `key${i}`);
@@ -118,6 +118,26 @@ testInRegions("growth waits for a datacenter that may have writes of its own, an
   await world.settle();
   assertEquals(await call(added, "GET m:1"), "unsent");
 });
+
+for (const store of ["file", "redis"] as const) {
+  testInRegions(`subscribers of both datacenters stay connected through a ring change (${store})`, {
+    nodes: { eu: 1, us: 1 },
+    isExact: true,
+    store,
+  }, async (world) => {
+    const subscribers = await Promise.all(world.machines.map(async (machine) => (await machine.connect())!));
+    for (const one of subscribers) await one.call("SUBSCRIBE", "news");
+    await world.sleep(1000);
+    await call(world.machines[0]!, "PUBLISH news before");
+    await world.add("eu");
+    await world.settle();
+    await call(world.machines[0]!, "PUBLISH news after");
+    for (const one of subscribers) {
+      const heard = await one.receive(2, 5000);
+      assertEquals(heard.map((message) => JSON.parse(textOf(message))[2]), ["before", "after"]);
+    }
+  });
+}
 
 Deno.test("a datacenter that loses its data gets the keys from before the last ring change", async () => {
   await using cluster = await SimCluster.start([...racks(2), ...racks(1, 1, "dc2")], { delayMs: 1 });

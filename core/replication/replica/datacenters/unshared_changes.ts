@@ -42,6 +42,7 @@ export class UnsharedChanges {
   #hasReadAll: boolean;
   /** The other datacenter has this one's entries up to this position. */
   #shared: number;
+  readonly #firstShared: number;
   #end: number;
   /** The position of this datacenter's last flush or swap. */
   #ownKeyless = 0;
@@ -51,7 +52,7 @@ export class UnsharedChanges {
     this.#log = log;
     this.#first = this.#version = version;
     this.#hasReadAll = this.unknownTo(version).length === 0;
-    this.#shared = sharedEnd(log, version);
+    this.#firstShared = this.#shared = sharedEnd(log, version);
     this.#end = Math.max(log.oldest, role === "sender" ? this.#shared : 0);
     this.#chains = role === "receiver" ? [] : undefined;
     for (const name of keysOfPlaceholders(log, this.#shared)) this.#crashed.set(name, Change.Perhaps);
@@ -140,9 +141,15 @@ export class UnsharedChanges {
   }
 
   // ---- All changes
-  /** True if `has` knows every key that has changed since the first version. */
+  /** True if `has` and `hasLost` know every key that has changed since the first version. */
   get isComplete(): boolean {
-    return this.#hasReadAll && this.#placeholders.length + this.#keyless.length === 0;
+    const log = this.#log;
+    const knowsLost = log.namesAfter <= this.#firstShared &&
+      this.unknownTo(this.#first).every(({ epoch }) => log.isOwn!(epoch));
+    return (this.#hasReadAll || knowsLost) && this.#placeholders.length + this.#keyless.length === 0;
+  }
+  hasLost(name: string): boolean {
+    return !this.#hasReadAll && this.#log.lastOwnDropOf(name) > this.#firstShared;
   }
   has(name: string): boolean {
     return this.#keys.findName(name) !== NO_RECORD;

@@ -96,8 +96,21 @@ Deno.test("CopiedKeys sweeps the keys that haven't arrived, apart from those tha
   assertEquals([copied.isPaused(B), replica.log.has(idsOf("B1:5")[0]!), replica.node.repairs], [false, true, []]);
 });
 
+Deno.test("CopiedKeys sweeps no key that a lost entry has changed", async () => {
+  const { replica, take, dropWrite } = setUp();
+  replica.store.keys = ["deleted", "created"];
+  dropWrite("SET created");
+  take({ copies: [] });
+  take({ copies: [], version: idsOf("A1:1 B1:5"), isLast: true, needsSweep: true });
+  for (let step = 0; step < 10; step++, await settled()) replica.advance(1);
+  assertEquals([replica.store.applied, replica.node.repairs], [["DEL deleted"], []]);
+});
+
 const unswept: Record<string, (test: ReturnType<typeof setUp>) => Partial<Copied> | void> = {
-  "this log has lost entries": ({ dropWrite }) => dropWrite("SET other"),
+  "this log has lost entries and the names of their keys": ({ dropWrite, replica: { log } }) => {
+    log.needsNames = () => false;
+    dropWrite("SET other");
+  },
   "this datacenter has flushed": ({ replica }) => replica.add("A1 FLUSHALL"),
   "this datacenter has lost its data": () => ({ version: idsOf("A1:9") }),
   "entries of a third datacenter are yet to come": () => ({ version: idsOf("C1:9") }),
