@@ -23,6 +23,7 @@ export interface HomeCheckParts extends Pick<FailoverCheckParts, "markGaps"> {
 }
 
 export class HomeChecks implements HomeHost {
+  readonly hasMerged: boolean;
   readonly coversAllKeys: boolean;
   readonly mergesKeys: boolean;
   readonly isUnasked: boolean;
@@ -39,6 +40,7 @@ export class HomeChecks implements HomeHost {
   constructor(table: HomeTable, parts: HomeCheckParts) {
     this.#table = table;
     this.residency = Residency.of(table);
+    this.hasMerged = table.hasMerged;
     this.coversAllKeys = !table.hasMerged &&
       table.rules.every((rule) => !rule.isMoving || masterIn(rule) !== undefined);
     this.mergesKeys = !this.coversAllKeys || table.rules.some((rule) => masterIn(rule) === undefined);

@@ -469,8 +469,8 @@ export class EntryLog {
    * Starts or stops `saveAll`, for a datastore that stores no entries. With merged keys, it never stops: a cut is noticed
    * only after its first writes, and a resync couldn't make up for them.
    */
-  protected set isLacked(isLacked: boolean) {
-    this.#savesAll = isLacked ? "backlog" : this.#files?.isKept ? "precaution" : undefined;
+  protected setSaving(isLacked: boolean, hasMerged: boolean): void {
+    this.#savesAll = isLacked ? "backlog" : hasMerged && this.#files?.isKept ? "precaution" : undefined;
     this.#hasFailed &&= isLacked;
   }
   protected saveAll(base: LogBase): void {

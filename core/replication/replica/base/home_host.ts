@@ -16,6 +16,8 @@ export interface HomeHost {
   readonly isUnasked?: boolean;
   /** What a datacenter may not use; by default, this node's. */
   awayFrom(datacenter?: string, withMerged?: boolean): AwayKeys | undefined;
+  /** False if all keys have a home, or are moving to one. */
+  readonly hasMerged?: boolean;
   /** True if no key is merged. */
   readonly coversAllKeys?: boolean;
   /** True if every key has its home elsewhere, so that the datacenter has no write that counts and that others lack. */
