@@ -101,6 +101,20 @@ testInRegions("a datacenter replaces a node that is down and one that runs while
   assertEquals(await readAll(ap!), expected);
 });
 
+testInRegions("the successors take over if a home with most of the nodes dies in the middle of a ring change", {
+  nodes: { eu: 3, us: 1, ap: 1 },
+  isExact: true,
+}, async (world) => {
+  const [eu, [us], [ap]] = [world.in("eu"), world.in("us"), world.in("ap")];
+  await world.mustHome(us!, "all", "eu", false, ["us", "ap"]);
+  await fill(world);
+  startNode(world, "us");
+  assert(await world.until(() => ap!.node!.logs.ring.isFrozen, 30_000, 1));
+  for (const machine of eu) machine.kill();
+  await world.sleep(6000);
+  assertEquals(await callAll(ap!, "SET after 1", "GET key0"), ["OK", "old"]);
+});
+
 testInRegions("growth waits for a datacenter that may have writes of its own, and names the way out", {
   nodes: { eu: 3, us: 1 },
   isExact: true,
