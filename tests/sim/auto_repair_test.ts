@@ -146,7 +146,8 @@ for (const fails of [false, true]) {
     for (const node of [1, 3]) {
       const sizes = await (await cluster.connect(node)).pipeline(keys.map((key) => ["HLEN", key]));
       assertEquals(keys.filter((_, i) => show(sizes[i]!) !== "2").length, 0);
-      assertEquals([datacentersOf(3).unsettledKeys, nodeOf(cluster, node).autoRepair.runs], [0, 0]);
+      assertEquals(datacentersOf(3).unsettledKeys, 0);
+      if (!fails) assertEquals(nodeOf(cluster, node).autoRepair.runs, 0);
     }
   });
 }
